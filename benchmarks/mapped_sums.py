@@ -61,7 +61,9 @@ def transfers(url: str, module: Any) -> tuple[Transfer, Transfer]:
         debit=models.DecimalField(max_digits=13, decimal_places=2, null=True),
     )
     money = {name: Converted(name, places=2) for name in ("credit", "debit")}
-    store = operations(module.StoreOperations, Tables(legs=Rows(legs, value=money)))
+    # The code by hand writes the same table.
+    tables = Tables(legs=Rows(legs, value=money)).waive("audit", "guard", "models")
+    store = operations(module.StoreOperations, tables)
     cent = Decimal("0.01")
 
     def by_hand(source: int, target: int) -> bool:

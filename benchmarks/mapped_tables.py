@@ -79,7 +79,7 @@ def mapped(url: str) -> Tables:
         deliveries=Rows(metadata.tables["deliveries"]),
         holds=Rows(metadata.tables["holds"], value={"status": status}),
         shipments=Rows(metadata.tables["shipments"], value="quantity"),
-    )
+    ).waive("audit", "models")
 
 
 async def rate(nodes: Sequence[Connection], load: Load, seconds: float) -> float:

@@ -5,7 +5,7 @@ from decimal import Decimal
 import accordant
 import pytest
 from accordant import UsageError
-from accordant_runtime import Rows, Tables
+from accordant_runtime import Rows
 from accordant_runtime.payloads import pack
 from accordant_runtime.services.connection import ServiceError
 from accordant_runtime.services.indexing.index_names import stored_name
@@ -16,7 +16,7 @@ from accordant_runtime.services.sql.table_names import table_names
 
 from tests.servers.postgresql import shared
 from tests.services import test_audit, test_mapping
-from tests.services.mapped.support import built, service_in, sql
+from tests.services.mapped.support import built, service_in, sql, unchecked
 from tests.services.test_audit import COUNTING, PAYING, adapter, audit, counted, module, plant, spec
 from tests.services.test_databases import call, declared
 from tests.services.test_mapping import reflected, together
@@ -51,7 +51,7 @@ def ledger(url, *rows):
 def test_a_row_without_a_key_is_not_skipped_in_silence(url, tmp_path):
     path = spec(tmp_path, POSITIVE)
     table = ledger(url)
-    tables = Tables(url, entries=Rows(table, key="ref"))
+    tables = unchecked(url, entries=Rows(table, key="ref"))
     assert audit(path, Store=tables).status == "holds"
     sql(url, "INSERT INTO entries VALUES (NULL, 'bob', -500)")
     with pytest.raises(UsageError, match=KEYLESS):
@@ -60,7 +60,7 @@ def test_a_row_without_a_key_is_not_skipped_in_silence(url, tmp_path):
     with pytest.raises(UsageError, match=KEYLESS):
         audit(path, Store=tables)
 
-    result = audit(path, Store=Tables(url, entries=Rows(table, key="ref", skip_null_keys=True)))
+    result = audit(path, Store=unchecked(url, entries=Rows(table, key="ref", skip_null_keys=True)))
     assert result.status == "holds"
     assert "the rows of entries with NULL in ref are no part of `entries`" in result.text
 
@@ -68,15 +68,15 @@ def test_a_row_without_a_key_is_not_skipped_in_silence(url, tmp_path):
 def test_a_sum_does_not_begin_on_rows_without_a_key(url):
     table = ledger(url, "(NULL, 'ann', -5)")
     service = service_in(built(SUMMING))
-    tables = Tables(url, entries=Rows(table, key="ref"))
-    for _ in range(2):  # a refused start does not count as the first
-        with pytest.raises(ServiceError, match=KEYLESS):
-            together(tables, service=service)
-    together(Tables(url, entries=Rows(table, key="ref", skip_null_keys=True)), service=service)
+    tables = unchecked(url, entries=Rows(table, key="ref"))
+    with pytest.raises(ServiceError, match=KEYLESS):
+        together(tables, service=service)
+    together(unchecked(url, entries=Rows(table, key="ref", skip_null_keys=True)), service=service)
 
-    log = []
-    assert together(tables, ("post", "s", "ann", 1), service=service, log=log) == [None]
-    assert "rows have no key" in str(log)
+    with pytest.raises(ServiceError, match=KEYLESS):
+        together(tables, service=service)
+    sql(url, "UPDATE entries SET ref = 'found' WHERE ref IS NULL")
+    assert together(tables, ("post", "s", "ann", 1), service=service) == [None]
 
 
 @pytest.mark.parametrize(
@@ -258,7 +258,7 @@ def test_own_tables_beside_mapped_ones_are_checked(tmp_path):
     text = text.replace("primes += 7", "if not any(k != key for k in open): open += key")
     path = spec(tmp_path, text)
     service = service_in(built(text))
-    tables = Tables(url, open=Rows(reflected(url, "CREATE TABLE t (id text PRIMARY KEY)")["t"]))
+    tables = unchecked(url, open=Rows(reflected(url, "CREATE TABLE t (id text PRIMARY KEY)")["t"]))
     assert together(tables, ("add", "a"), service=service) == [None]
     plant(service, url, "log", (1,), (pack(Decimal("1.5")),))
     assert audit(path, Store=tables).status == "holds"

@@ -12,7 +12,7 @@ from decimal import Decimal
 
 import pytest
 import sqlalchemy as sa
-from accordant_runtime import ClientError, Converted, HostOptions, Rows, Tables, TaskEnded, start
+from accordant_runtime import ClientError, Converted, HostOptions, Rows, TaskEnded, start
 from accordant_runtime.payloads import pack
 from accordant_runtime.services import places
 from accordant_runtime.services.connection import CallRefused, ServiceError
@@ -29,6 +29,7 @@ from tests.services.mapped.support import (
     opened,
     service_in,
     sql,
+    unchecked,
 )
 
 SHOP = """\
@@ -104,7 +105,7 @@ def reflected(url, *statements):
 
 
 def items(url, *statements, **options):
-    return Tables(url, stock=Rows(reflected(url, *statements)["items"], **options))
+    return unchecked(url, stock=Rows(reflected(url, *statements)["items"], **options))
 
 
 def together(tables, *calls, log=None, service=None):
@@ -181,20 +182,23 @@ def test_wrong_declarations_get_advice(tmp_path):
     stock = Rows(found["items"])
     tasks = Rows(found["tasks"], value={"status": STATUS})
     for place, message in (
-        (Tables(url), "one or more variables"),
-        (Tables(url, stock=found["items"]), "the `Rows` of"),
-        (Tables(stock=stock), "first argument of `Tables` is the engine"),
-        (Tables(url, stock=Rows("items")), "must be a `Table`"),
-        (Tables("mysql://db/app", stock=stock), "PostgreSQL or SQLite"),
-        (Tables(f"{url}x", stock=stock), "does not exist"),
-        (Tables(url, stok=stock), "no variable `stok`; there are: stock"),
-        (Tables(url, total=stock), "only a map or a set"),
-        (Tables(url, stock=Rows(found["items"], key=found["tasks"].c.id)), "is no column of items"),
-        (Tables(url, tasks=Rows(found["tasks"])), "members={'Queued': …, 'Done': …}"),
-        (Tables(url, tasks=Rows(found["tasks"], value="due")), "has the parts status, due"),
-        (Tables(url, tasks=tasks, open=Rows(found["tasks"])), "would decide which rows"),
-        (Tables(url, open=Rows(found["items"])), "`enter` adds to `open`, but a new row needs"),
-        (Tables(url, stock=stock, open=Rows(found["numbers"])), "the type Key is in items.id"),
+        (unchecked(url), "one or more variables"),
+        (unchecked(url, stock=found["items"]), "the `Rows` of"),
+        (unchecked(stock=stock), "first argument of `Tables` is the engine"),
+        (unchecked(url, stock=Rows("items")), "must be a `Table`"),
+        (unchecked("mysql://db/app", stock=stock), "PostgreSQL or SQLite"),
+        (unchecked(f"{url}x", stock=stock), "does not exist"),
+        (unchecked(url, stok=stock), "no variable `stok`; there are: stock"),
+        (unchecked(url, total=stock), "only a map or a set"),
+        (
+            unchecked(url, stock=Rows(found["items"], key=found["tasks"].c.id)),
+            "is no column of items",
+        ),
+        (unchecked(url, tasks=Rows(found["tasks"])), "members={'Queued': …, 'Done': …}"),
+        (unchecked(url, tasks=Rows(found["tasks"], value="due")), "has the parts status, due"),
+        (unchecked(url, tasks=tasks, open=Rows(found["tasks"])), "would decide which rows"),
+        (unchecked(url, open=Rows(found["items"])), "`enter` adds to `open`, but a new row needs"),
+        (unchecked(url, stock=stock, open=Rows(found["numbers"])), "the type Key is in items.id"),
         ("tables:nowhere:store", "no module `nowhere`"),
         ("tables:json:loads", "json has no `Tables`"),
         ("tables:", "tables:package.module:name"),
@@ -209,21 +213,21 @@ def test_a_deletion_that_would_cascade_to_a_variable_is_refused(url):
         "CREATE TABLE middle (id text PRIMARY KEY REFERENCES open ON DELETE CASCADE)",
         ITEMS.replace("KEY", "KEY REFERENCES middle ON DELETE CASCADE"),
     )
-    tables = Tables(url, open=Rows(found["open"]), stock=Rows(found["items"]))
+    tables = unchecked(url, open=Rows(found["open"]), stock=Rows(found["items"]))
     assert re.search("`leave` removes from `open`.*change `stock`.*items.id", refusal(tables))
 
 
 def test_a_variable_stays_where_it_was_first_stored(url):
     found = reflected(url, ITEMS, "CREATE TABLE open (id text PRIMARY KEY)")
     stock = Rows(found["items"])
-    assert call(Tables(url, stock=stock), "add", "a", 1) == 1
+    assert call(unchecked(url, stock=stock), "add", "a", 1) == 1
     [(identity,)] = sql(url, "SELECT value FROM shop__store WHERE id = 'identity'")
     assert (json.loads(identity)["format"], json.loads(identity)["mapped"]) == (5, ["stock"])
     assert "shop__store__stock" not in reflected(url, "SELECT 1")
     assert "keeps `stock` in the application's tables" in refusal(url)
     with pytest.raises(ServiceError, match="keeps `stock` in the application's tables"):
         asyncio.run(places.read(Reading(shop().module, "Store"), url))
-    both = Tables(url, stock=stock, open=Rows(found["open"]))
+    both = unchecked(url, stock=stock, open=Rows(found["open"]))
     assert "`open` has a table of its own" in refusal(both)
     with pytest.raises(ServiceError, match="belongs to version"):
         together(both, service=service_in(built(SHOP.replace("total += 1", "total += 2"))))
@@ -232,8 +236,8 @@ def test_a_variable_stays_where_it_was_first_stored(url):
 def test_a_node_cannot_leave_out_a_mapped_variable(url):
     found = reflected(url, ITEMS, "CREATE TABLE open (id text PRIMARY KEY)")
     stock = Rows(found["items"])
-    together(Tables(url, stock=stock, open=Rows(found["open"])))
-    assert "its nodes have mapped `open`" in refusal(Tables(url, stock=stock))
+    together(unchecked(url, stock=stock, open=Rows(found["open"])))
+    assert "its nodes have mapped `open`" in refusal(unchecked(url, stock=stock))
 
 
 def test_a_service_with_tables_of_its_own_cannot_be_mapped(url):
@@ -244,8 +248,8 @@ def test_a_service_with_tables_of_its_own_cannot_be_mapped(url):
 
 def test_an_upgrade_can_add_a_mapped_variable_but_runs_no_migration(url):
     found = reflected(url, ITEMS, "CREATE TABLE extra (id text PRIMARY KEY)")
-    old = Tables(url, stock=Rows(found["items"]))
-    new = Tables(url, stock=Rows(found["items"]), extra=Rows(found["extra"]))
+    old = unchecked(url, stock=Rows(found["items"]))
+    new = unchecked(url, stock=Rows(found["items"]), extra=Rows(found["extra"]))
     text = SHOP.replace("    total: int", "    total: int\n    extra: set Key")
     text = text.replace("total += 1", "total += 1\n        extra += key")
     migrating = text.replace("role Front", "    on upgrade:\n        total := 0\nrole Front")
@@ -287,12 +291,12 @@ def test_no_row_is_created_under_a_key_that_the_database_numbers(url):
     )
     table.create(with_sqlalchemy.engine_for(url))
     with pytest.raises(CallRefused, match=r"the database numbers items\.id"):
-        call(Tables(url, stock=Rows(table)), "add", 1, 1)
+        call(unchecked(url, stock=Rows(table)), "add", 1, 1)
 
 
 def test_variables_that_share_a_row_do_not_change_each_other(url):
     table = reflected(url, ITEMS.replace(")", ", name text DEFAULT 'new')"))["items"]
-    tables = Tables(url, stock=Rows(table), open=Rows(table))
+    tables = unchecked(url, stock=Rows(table), open=Rows(table))
     with pytest.raises(CallRefused, match="`stock` has a value for a key that `open` lacks"):
         call(tables, "add", "a", 1)
     assert together(tables, ("enter", "a"), ("add", "a", 1)) == [None, 1]
@@ -351,14 +355,11 @@ def test_a_value_that_a_trigger_changes_is_refused(url):
             "LANGUAGE plpgsql",
             "CREATE TRIGGER cap AFTER INSERT ON items FOR EACH ROW EXECUTE FUNCTION cap()",
         ]
-    log = []
-    kept, refused = together(items(url, ITEMS, *trigger), ("add", "a", 5), ("add", "b", 6), log=log)
+    tables = items(url, ITEMS, *trigger, accept=["cap"])
+    kept, refused = together(tables, ("add", "a", 5), ("add", "b", 6))
     assert kept == 5
     assert "items.stock does not keep what the operation has written" in str(refused)
     assert sql(url, "SELECT * FROM items") == [("a", 5)]
-    assert [one["triggers"] for one in log if one["event"] == "mapped table has triggers"] == [
-        ["cap"]
-    ]
 
 
 @pytest.mark.ci
@@ -381,7 +382,7 @@ def test_two_keys_never_name_one_row_through_a_conversion(url):
 
     sql(url, ITEMS)
     columns = sa.Column("id", Lower, primary_key=True), sa.Column("stock", sa.Integer)
-    tables = Tables(url, stock=Rows(sa.Table("items", sa.MetaData(), *columns)))
+    tables = unchecked(url, stock=Rows(sa.Table("items", sa.MetaData(), *columns)))
     assert call(tables, "add", "a", 1) == 1
     with pytest.raises(CallRefused, match="would not be read back"):
         call(tables, "add", "A", 1)
@@ -420,7 +421,7 @@ def test_equal_payloads_have_one_canonical_spelling(equal):
 
 def tasks(url, due, *rows):
     found = reflected(url, TASKS, *(f"INSERT INTO tasks VALUES {row}" for row in rows))
-    return Tables(url, tasks=Rows(found["tasks"], value={"status": STATUS, "due": due}))
+    return unchecked(url, tasks=Rows(found["tasks"], value={"status": STATUS, "due": due}))
 
 
 def test_a_table_of_jobs_is_served_by_its_due_times(url):
@@ -490,7 +491,7 @@ def test_tables_in_another_schema_work_behind_a_pooler():
     sql(direct, "ALTER TABLE app.items ADD CHECK (stock >= 0)")
     table = reflected(direct, "SELECT 1")["items"]
     with PgBouncer(shared(), default_pool_size=1) as pooler:
-        tables = Tables(f"{pooler.url(direct)}?schema=app", stock=Rows(table))
+        tables = unchecked(f"{pooler.url(direct)}?schema=app", stock=Rows(table))
         stored, refused = together(tables, ("add", "it's $1", 1), ("add", "b", -1))
     assert (stored, type(refused)) == (1, CallRefused)
     assert sql(direct, "SELECT * FROM app.items") == [("it's $1", 1)]
@@ -511,7 +512,7 @@ def test_a_call_reads_few_rows_of_a_large_table():
         "ANALYZE",
     )
     jobs = Rows(found["tasks"], value={"status": STATUS})
-    tables = Tables(url, stock=Rows(found["items"]), tasks=jobs)
+    tables = unchecked(url, stock=Rows(found["items"]), tasks=jobs)
 
     def rows_read():
         """A session reports its counts before it ends."""

@@ -7,13 +7,13 @@ from contextlib import suppress
 
 import accordant
 import pytest
-from accordant_runtime import ClientError, HostOptions, Rows, Tables, TaskEnded, Unavailable, start
+from accordant_runtime import ClientError, HostOptions, Rows, TaskEnded, Unavailable, start
 from accordant_runtime.services.connection import ServiceError
 from accordant_runtime.services.mapping import connection as mapped
 
 from tests.servers.postgresql import wait_until
 from tests.services import test_mapping, test_mapping_exactness
-from tests.services.mapped.support import built, opened, service_in, sql
+from tests.services.mapped.support import built, opened, service_in, sql, unchecked
 from tests.services.test_mapping import ITEMS, items, shop, together
 from tests.services.test_mapping_exactness import SMALL, table_of
 
@@ -104,7 +104,7 @@ WITH_VARIABLE = SMALL.replace(
     ids=["its default", "another", "NULL"],
 )
 def test_an_added_field_rolls_if_new_rows_get_its_default(url, column, rolls):
-    tables = Tables(url, holds=Rows(table_of(url, f"stock int, gift {column}")))
+    tables = unchecked(url, holds=Rows(table_of(url, f"stock int, gift {column}")))
 
     async def main():
         async with opened(service_in(built(OLD)), tables) as old:
@@ -121,10 +121,10 @@ def test_an_added_field_rolls_if_new_rows_get_its_default(url, column, rolls):
 def versions(sqlite):
     """Return two versions that cannot share their table, each with its mapping."""
     rows = Rows(table_of(sqlite, "stock int NOT NULL DEFAULT 0, most int NOT NULL DEFAULT 0"))
-    old = service_in(built(SMALL)), Tables(sqlite, stock=rows)
+    old = service_in(built(SMALL)), unchecked(sqlite, stock=rows)
     new = service_in(built(WITH_VARIABLE, SMALL, rollback=True))
     together(old[1], service=old[0])
-    return old, (new, Tables(sqlite, stock=rows, most=rows))
+    return old, (new, unchecked(sqlite, stock=rows, most=rows))
 
 
 def test_a_version_whose_rollback_is_proved_starts_after_a_full_stop(versions, monkeypatch):
@@ -149,8 +149,8 @@ def test_a_version_whose_rollback_is_proved_starts_after_a_full_stop(versions, m
 def test_a_version_returns_with_a_variable_that_the_next_has_removed(url, monkeypatch):
     monkeypatch.setattr(mapped, "FULL_STOP", 0.05)
     rows = Rows(table_of(url, "stock int NOT NULL DEFAULT 0, most int NOT NULL DEFAULT 0"))
-    old = service_in(built(WITH_VARIABLE)), Tables(url, stock=rows, most=rows)
-    new = service_in(built(SMALL, WITH_VARIABLE, rollback=True)), Tables(url, stock=rows)
+    old = service_in(built(WITH_VARIABLE)), unchecked(url, stock=rows, most=rows)
+    new = service_in(built(SMALL, WITH_VARIABLE, rollback=True)), unchecked(url, stock=rows)
     for total, (service, tables) in enumerate([old, new, old, old, new], 1):
         assert together(tables, ("add", "a", 1), service=service) == [total]
 

@@ -12,7 +12,7 @@ from contextlib import closing
 
 import pytest
 import sqlalchemy as sa
-from accordant_runtime import Rows, Tables, start
+from accordant_runtime import Rows, start
 from accordant_runtime.payloads import pack
 from accordant_runtime.services import places
 from accordant_runtime.services.connection import ServiceError, Unknown
@@ -23,7 +23,7 @@ from sqlalchemy.ext.asyncio import create_async_engine
 
 from tests.servers.postgresql import PgBouncer, PostgreSQL, SynchronousPair, shared, wait_until
 from tests.services import test_mapping, test_mapping_exactness
-from tests.services.mapped.support import application, built, opened, service_in, sql
+from tests.services.mapped.support import application, built, opened, service_in, sql, unchecked
 from tests.services.test_mapping import ITEMS, SECRET, call, reflected, refusal, shop, together
 from tests.services.test_mapping_exactness import SMALL, VALUES, answers, created
 from tests.services.test_mapping_statements import converting
@@ -72,7 +72,7 @@ def test_an_event_chooses_the_database_of_nodes_readers_and_submissions(postgres
     engine = engine_of(postgresql, driver)
     option = "dbname" if "psycopg" in driver else "database"
     listen(engine, "do_connect", lambda *given: given[-1].update({option: real.rpartition("/")[2]}))
-    tables = Tables(engine, stock=stock())
+    tables = unchecked(engine, stock=stock())
     if "psycopg" not in driver:
         assert "database or user is not its URL's" in refusal(tables)
     else:
@@ -103,7 +103,7 @@ def test_a_node_has_the_settings_of_the_applications_sessions(postgresql, driver
     listen(engine, "engine_connect", on_connect)
     local = "SELECT set_config('app.user', 'ann in ', true), set_config('timezone', 'Japan', true)"
     listen(engine, "begin", lambda connection: connection.exec_driver_sql(local))
-    tables = Tables(engine, stock=stock())
+    tables = unchecked(engine, stock=stock())
     assert call(tables, "add", "a", 1) == 1
     assert sql(postgresql, "SELECT * FROM tenant.items") == [("a", 1, "ann in Japan")]
     assert (read(tables).stock, read(tables).total) == ({"a": 1}, 1)
@@ -124,7 +124,7 @@ def test_a_role_that_a_policy_confines_is_refused(postgresql, driver):
     arguments = {"options": f"-crole={role}"}
     if driver == "asyncpg":
         arguments = {"server_settings": {"role": role}}
-    tables = Tables(engine_of(postgresql, driver, connect_args=arguments), stock=stock())
+    tables = unchecked(engine_of(postgresql, driver, connect_args=arguments), stock=stock())
     assert "row-level security" in refusal(tables)
     with pytest.raises(ServiceError, match="row-level security"):
         read(tables)
@@ -155,13 +155,13 @@ def test_a_node_verifies_the_server_as_the_application_does():
             set_tls("on")
             arguments = {"sslmode": "verify-full", "sslrootcert": root}
             engine = engine_of(server.url(), driver, connect_args=arguments)
-            asyncio.run(main(Tables(engine, stock=stock())))
+            asyncio.run(main(unchecked(engine, stock=stock())))
         assert server.sql("SELECT stock FROM items") == [(2,)]
         set_tls("on")
         for driver, option in ("asyncpg", "ssl"), ("pg8000", "ssl_context"):
             arguments = {option: ssl.create_default_context(cafile=root)}
             engine = engine_of(server.url(), driver, connect_args=arguments)
-            assert "verifies the server's certificate" in refusal(Tables(engine, stock=stock()))
+            assert "verifies the server's certificate" in refusal(unchecked(engine, stock=stock()))
 
 
 @pytest.mark.ci
@@ -171,7 +171,7 @@ def test_a_reader_has_the_time_zone_of_the_application(postgresql):
     sql(postgresql, "INSERT INTO items VALUES ('a', '2027-07-01 12:00')")
     columns = sa.Column("id", sa.Text, primary_key=True), sa.Column("kept", local)
     engine = engine_of(postgresql, connect_args={"options": "-ctimezone=Asia/Tokyo"})
-    tables = Tables(engine, kept=Rows(sa.Table("items", sa.MetaData(), *columns)))
+    tables = unchecked(engine, kept=Rows(sa.Table("items", sa.MetaData(), *columns)))
     moment = pack(datetime.datetime(2027, 7, 1, 3, tzinfo=datetime.UTC))
     assert answers(tables, ("get", "a")) == [moment]
     assert read(tables, service_in(built(VALUES))).kept == {"a": moment}
@@ -183,7 +183,7 @@ def test_an_error_of_the_library_is_reported_without_its_text(url):
 
     engine = engine_of(url)
     listen(engine, "do_connect", fail)
-    message = refusal(Tables(engine, stock=stock()))
+    message = refusal(unchecked(engine, stock=stock()))
     assert "the application's connection has raised ValueError" in message
     assert SECRET not in message
 
@@ -194,10 +194,10 @@ def test_an_engine_works_behind_a_pooler_and_on_a_standby():
         pair.primary.sql(ITEMS)
         for total, driver in enumerate(DRIVERS[:3], 1):
             engine = engine_of(pooler.url(pair.primary.url()), driver)
-            assert call(Tables(engine, stock=stock()), "add", "a", 1) == total
+            assert call(unchecked(engine, stock=stock()), "add", "a", 1) == total
         wait_until(lambda: pair.standby.sql("SELECT stock FROM items") == [(3,)])
         for driver in "psycopg", "psycopg2":
-            on_standby = Tables(engine_of(pair.standby.url(), driver), stock=stock())
+            on_standby = unchecked(engine_of(pair.standby.url(), driver), stock=stock())
             assert read(on_standby).stock == {"a": 3}
             assert "session is read-only" in refusal(on_standby)
 
@@ -209,7 +209,7 @@ def test_a_relative_path_names_the_file_that_the_engine_opens(tmp_path, monkeypa
     monkeypatch.chdir(tmp_path / "first")
     engine = engine_of("sqlite:///app.db")
     monkeypatch.chdir(tmp_path / "second")
-    assert call(Tables(engine, stock=stock()), "add", "a", 1) == 1
+    assert call(unchecked(engine, stock=stock()), "add", "a", 1) == 1
     with engine.connect() as connection:
         assert connection.exec_driver_sql("SELECT * FROM items").all() == [("a", 1)]
 
@@ -224,13 +224,13 @@ def test_a_node_has_the_functions_but_not_the_converters_of_sqlite(sqlite, monke
     with engine.begin() as connection:
         connection.exec_driver_sql(ITEMS.replace(")", " CHECK (is_small(stock)))"))
     for total in 1, 2:
-        assert call(Tables(engine, stock=stock()), "add", "a", 1) == total
+        assert call(unchecked(engine, stock=stock()), "add", "a", 1) == total
 
 
 def test_an_engine_whose_connections_are_bound_to_their_threads_works(sqlite):
     sql(sqlite, ITEMS)
     engine = engine_of(sqlite, connect_args={"check_same_thread": True})
-    assert call(Tables(engine, stock=stock()), "add", "a", 1) == 1
+    assert call(unchecked(engine, stock=stock()), "add", "a", 1) == 1
 
 
 @pytest.mark.parametrize(
@@ -242,7 +242,7 @@ def test_json_goes_through_the_engines_serializer(url, driver):
     engine = engine_of(url, driver, json_serializer=lambda value: json.dumps(value, default=str))
     history = sa.Column("history", sa.JSON, default=lambda: [datetime.date(2027, 1, 1)])
     table = created(engine, sa.Column("stock", sa.Integer), history)
-    assert answers(Tables(engine, stock=Rows(table)), ("add", "a", 1)) == [1]
+    assert answers(unchecked(engine, stock=Rows(table)), ("add", "a", 1)) == [1]
     assert sql(url, "SELECT CAST(history AS text) FROM items") == [('["2027-01-01"]',)]
 
 
@@ -252,7 +252,7 @@ def test_an_hstore_is_the_value_that_the_application_has(postgresql, driver):
     sql(postgresql, "CREATE EXTENSION hstore")
     table = created(engine_of(postgresql), sa.Column("kept", HSTORE))
     value = pack({"a": "b"})
-    tables = Tables(engine_of(postgresql, driver), kept=Rows(table))
+    tables = unchecked(engine_of(postgresql, driver), kept=Rows(table))
     assert answers(tables, ("put", "k", value)) == [None]
     assert answers(tables, ("get", "k"), ("has", value)) == [value, True]
 
@@ -266,7 +266,7 @@ def test_a_function_with_a_standard_body_has_the_applications_setting(postgresql
     )
     engine = engine_of(postgresql)
     listen(engine, "begin", lambda own: own.connection.execute("SET LOCAL \"app.user\" = 'ann'"))
-    assert call(Tables(engine, stock=stock()), "add", "a", 1) == 1
+    assert call(unchecked(engine, stock=stock()), "add", "a", 1) == 1
     assert sql(postgresql, "SELECT actor FROM items") == [("ann",)]
 
 
@@ -284,7 +284,7 @@ def test_a_setting_of_the_server_that_a_function_reads_is_not_set_again(postgres
         f"GRANT ALL ON SCHEMA public TO of_{name}",
     )
     engine = engine_of(postgresql, connect_args={"options": f"-crole=of_{name}"})
-    assert call(Tables(engine, stock=stock()), "add", "a", 1) == 1
+    assert call(unchecked(engine, stock=stock()), "add", "a", 1) == 1
 
 
 def test_a_node_leaves_the_applications_attached_files_alone(sqlite, tmp_path):
@@ -295,7 +295,7 @@ def test_a_node_leaves_the_applications_attached_files_alone(sqlite, tmp_path):
         sqlite, poolclass=sa.NullPool, connect_args={"check_same_thread": False}
     )
     listen(engine, "connect", lambda driver, _: driver.execute("ATTACH ? AS other", [str(other)]))
-    assert call(Tables(engine, stock=stock()), "add", "a", 1) == 1
+    assert call(unchecked(engine, stock=stock()), "add", "a", 1) == 1
     assert sql(f"sqlite:///{other}", "PRAGMA journal_mode") == [("delete",)]
 
 
@@ -304,7 +304,7 @@ def test_a_node_never_takes_the_only_connection_of_an_engine(url):
     with closing(application(url)) as own:
         address = url.replace("postgresql:", "postgresql+psycopg:")
         engine = sa.create_engine(address, poolclass=sa.StaticPool, creator=lambda: own)
-        tables = Tables(engine, stock=stock())
+        tables = unchecked(engine, stock=stock())
         if url.startswith("sqlite"):
             assert call(tables, "add", "a", 1) == 1
         else:
@@ -316,7 +316,7 @@ def test_a_node_never_takes_the_only_connection_of_an_engine(url):
 def test_a_connection_from_psycopgs_pool_is_given_back(postgresql):
     sql(postgresql, ITEMS)
     with ConnectionPool(postgresql, min_size=1, max_size=1, timeout=10, open=True) as pool:
-        tables = Tables(engine_of(postgresql, creator=pool.getconn), stock=stock())
+        tables = unchecked(engine_of(postgresql, creator=pool.getconn), stock=stock())
         assert [call(tables, "add", "a", 1) for _ in range(2)] == [1, 2]
         with pool.connection() as own:
             assert own.execute("SHOW row_security").fetchall() == [("on",)]
@@ -327,8 +327,8 @@ def test_a_connection_from_psycopgs_pool_is_given_back(postgresql):
 
 def test_tenants_with_other_tables_do_not_share_unmapped_variables(url):
     sql(url, ITEMS, ITEMS.replace("items", "others"))
-    other = Tables(url, stock=stock(name="others"))
-    assert call(Tables(url, stock=stock()), "add", "a", 1) == 1
+    other = unchecked(url, stock=stock(name="others"))
+    assert call(unchecked(url, stock=stock()), "add", "a", 1) == 1
     assert "but the stored `open` belongs with" in refusal(other)
     with pytest.raises(ServiceError, match="Give each tenant its own"):
         read(other)
@@ -340,7 +340,7 @@ def test_tenants_with_other_tables_do_not_share_unmapped_variables(url):
 def test_tenants_by_schema_need_a_search_path_each(postgresql):
     def tenant(name, **arguments):
         engine = engine_of(postgresql, connect_args=arguments)
-        return Tables(engine.execution_options(schema_translate_map={None: name}), stock=stock())
+        return unchecked(engine.execution_options(schema_translate_map={None: name}), stock=stock())
 
     with_tenants(postgresql, "a", "b")
     assert call(tenant("a"), "add", "x", 1) == 1
@@ -352,8 +352,8 @@ def test_tenants_by_schema_need_a_search_path_each(postgresql):
 def test_tenants_without_unmapped_variables_do_not_share_submitted_requests(sqlite):
     sql(sqlite, ITEMS, ITEMS.replace("items", "others"))
     service = service_in(built(SMALL))
-    together(Tables(sqlite, stock=stock()), service=service)
-    other = {"Store": Tables(sqlite, stock=stock(name="others"))}
+    together(unchecked(sqlite, stock=stock()), service=service)
+    other = {"Store": unchecked(sqlite, stock=stock(name="others"))}
     with start(service.module, role="Front", services=other) as front:
         front.request(service.module.Add("a"))
         wait_until(lambda: sql(sqlite, "SELECT * FROM others"))
@@ -363,10 +363,10 @@ def test_tenants_without_unmapped_variables_do_not_share_submitted_requests(sqli
 @pytest.mark.ci
 def test_a_state_that_the_url_alone_has_led_to_is_kept(postgresql):
     with_tenants(postgresql, "app")
-    assert call(Tables(postgresql, stock=stock("app")), "add", "a", 1) == 1
+    assert call(unchecked(postgresql, stock=stock("app")), "add", "a", 1) == 1
     unrecorded = "(value::jsonb #- '{founding,table of stock}')::text"
     sql(postgresql, f"UPDATE shop__store SET value = {unrecorded} WHERE id = 'identity'")
     engine = engine_of(postgresql, connect_args={"options": "-csearch_path=app"})
-    assert call(Tables(engine, stock=stock("app")), "calls") == 1
+    assert call(unchecked(engine, stock=stock("app")), "calls") == 1
     sql(postgresql, "ALTER TABLE app.items RENAME TO goods")
-    assert call(Tables(engine, stock=stock("app", "goods")), "calls") == 1
+    assert call(unchecked(engine, stock=stock("app", "goods")), "calls") == 1

@@ -10,14 +10,14 @@ from uuid import UUID
 
 import pytest
 import sqlalchemy as sa
-from accordant_runtime import Converted, Rows, Tables, start
+from accordant_runtime import Converted, Rows, start
 from accordant_runtime.payloads import pack
 from accordant_runtime.services.connection import CallRefused, ServiceError
 from sqlalchemy.orm import Session, declarative_base
 
 from tests.servers.postgresql import shared
 from tests.services import test_mapping
-from tests.services.mapped.support import built, opened, service_in, sql
+from tests.services.mapped.support import built, opened, service_in, sql, unchecked
 from tests.services.mapped.with_sqlalchemy import engine_for
 from tests.services.test_mapping import ITEMS, SECRET, items, reflected
 
@@ -125,7 +125,7 @@ def created(engine, *columns, key=sa.Text):
 
 @pytest.mark.parametrize("rule", ["CHECK (stock >= 0)", "UNIQUE"])
 def test_a_later_call_hides_no_violated_constraint(url, rule):
-    tables = Tables(url, stock=Rows(table_of(url, f"stock int {rule}", "('a', 1)", "('b', 0)")))
+    tables = unchecked(url, stock=Rows(table_of(url, f"stock int {rule}", "('a', 1)", "('b', 0)")))
     amount = -1 if rule == "UNIQUE" else -5
     assert answers(tables, ("add", "a", amount), ("add", "a", 5), ("add", "a", 1)) == [
         REFUSED,
@@ -143,7 +143,7 @@ def families(url, option=""):
         f"CREATE TABLE children (id text PRIMARY KEY, parent text REFERENCES parents {option})",
         "INSERT INTO parents VALUES ('old')",
     )
-    return Tables(url, parents=Rows(found["parents"]), parent=Rows(found["children"]))
+    return unchecked(url, parents=Rows(found["parents"]), parent=Rows(found["children"]))
 
 
 def test_a_later_call_hides_no_violated_deferred_foreign_key(url):
@@ -171,7 +171,7 @@ def test_a_value_that_its_type_rounds_or_rewrites_is_refused(postgresql):
     }
     for type_, (first, second, *changed) in cases.items():
         sql(postgresql, "DROP TABLE IF EXISTS items")
-        tables = Tables(postgresql, kept=Rows(table_of(postgresql, f"kept {type_}")))
+        tables = unchecked(postgresql, kept=Rows(table_of(postgresql, f"kept {type_}")))
         puts = (("put", "a", pack(value)) for value in (first, second, *changed))
         one, other, *refusals, kept = outcomes(tables, *puts, ("get", "a"))
         assert (one, other, kept) == (None, None, pack(second)), type_
@@ -183,7 +183,7 @@ def test_a_value_that_its_type_rounds_or_rewrites_is_refused(postgresql):
 def test_a_key_that_its_enum_lacks_refuses_only_its_call(postgresql):
     sql(postgresql, "CREATE TYPE letter AS ENUM ('a')", ITEMS.replace("text", "letter"))
     columns = sa.Column("id", sa.String, primary_key=True), sa.Column("stock", sa.Integer)
-    tables = Tables(postgresql, stock=Rows(sa.Table("items", sa.MetaData(), *columns)))
+    tables = unchecked(postgresql, stock=Rows(sa.Table("items", sa.MetaData(), *columns)))
     refused, answer = outcomes(tables, ("add", SECRET, 1), ("add", "a", 1))
     assert (type(refused), answer) == (CallRefused, 1)
     assert "items.id" in str(refused)
@@ -192,7 +192,7 @@ def test_a_key_that_its_enum_lacks_refuses_only_its_call(postgresql):
 
 def test_a_text_that_is_not_utf8_refuses_only_its_call(sqlite):
     rows = f"('a', CAST(x'{SECRET.encode().hex()}e9' AS text))", "('b', 'x')"
-    tables = Tables(sqlite, kept=Rows(table_of(sqlite, "kept text", *rows)))
+    tables = unchecked(sqlite, kept=Rows(table_of(sqlite, "kept text", *rows)))
     refused, answer = outcomes(tables, ("get", "a"), ("get", "b"))
     assert (type(refused), answer) == (CallRefused, "x")
     assert SECRET not in str(refused)
@@ -220,7 +220,10 @@ def test_versions_that_share_rows_unknowingly_do_not_run_together(sqlite, change
     rows = Rows(table_of(sqlite, "stock int NOT NULL DEFAULT 0, most int NOT NULL DEFAULT 0"))
     more = SMALL.replace("    operation", "    most: map Key to int = 5\n    operation")
     more = more.replace("return stock[key]", "return stock[key] + 0 * most[key]")
-    versions = [(SMALL, Tables(sqlite, stock=rows)), (more, Tables(sqlite, stock=rows, most=rows))]
+    versions = [
+        (SMALL, unchecked(sqlite, stock=rows)),
+        (more, unchecked(sqlite, stock=rows, most=rows)),
+    ]
     (old, old_tables), (new, new_tables) = versions if change == "added" else versions[::-1]
 
     async def main():
@@ -246,7 +249,7 @@ def test_translated_schemas_apply_to_tables_and_sequences(postgresql):
     engine = engine_for(postgresql).execution_options(schema_translate_map={None: "tenant"})
     number = sa.Column("number", sa.Integer, sa.Sequence("numbers"))
     table = created(engine, sa.Column("stock", sa.Integer), number)
-    assert answers(Tables(engine, stock=Rows(table)), ("add", "a", 5)) == [5]
+    assert answers(unchecked(engine, stock=Rows(table)), ("add", "a", 5)) == [5]
     assert sql(postgresql, "SELECT * FROM tenant.items") == [("a", 5, 1)]
 
 
@@ -259,7 +262,7 @@ def test_a_default_with_a_time_zone_is_stored_as_the_application_stores_it(postg
     with engine.begin() as connection:
         connection.execute(table.insert().values(id="b"))
     engine.dispose()
-    assert answers(Tables(engine, stock=Rows(table)), ("add", "a", 1)) == [1]
+    assert answers(unchecked(engine, stock=Rows(table)), ("add", "a", 1)) == [1]
     assert sql(postgresql, "SELECT made::text FROM items") == [("2020-01-02 05:00:00",)] * 2
 
 
@@ -279,7 +282,7 @@ def test_a_key_whose_form_varies_is_refused(sqlite):
 
     salts = itertools.count()
     table = created(engine_for(sqlite), sa.Column("stock", sa.Integer), key=Salted)
-    assert answers(Tables(sqlite, stock=Rows(table)), ("add", "a", 1)) == [REFUSED]
+    assert answers(unchecked(sqlite, stock=Rows(table)), ("add", "a", 1)) == [REFUSED]
     assert sql(sqlite, "SELECT * FROM items") == []
 
 
@@ -294,7 +297,7 @@ def test_a_new_row_gets_its_discriminator_and_version(sqlite, identity):
         __table__ = created(engine, sa.Column("stock", sa.Integer), kind, version)
         __mapper_args__ = options
 
-    [answer] = answers(Tables(engine, stock=Rows(Item)), ("add", "a", 2))
+    [answer] = answers(unchecked(engine, stock=Rows(Item)), ("add", "a", 2))
     with Session(engine) as session:
         rows = [(one.stock, one.kind, one.version) for one in session.query(Item)]
     assert (answer, rows) == ((2, [(2, "item", 1)]) if identity else (REFUSED, []))
@@ -313,8 +316,8 @@ def test_no_row_is_created_under_a_numbered_key_besides_the_primary_one(postgres
 def test_a_timestamp_without_milliseconds_is_refused_at_the_start(postgresql):
     table = table_of(postgresql, "stock timestamp(0), price timestamptz(3)")
     with pytest.raises(ServiceError, match=r"items\.stock: .* a precision of 3"):
-        answers(Tables(postgresql, stock=Rows(table)))
-    assert answers(Tables(postgresql, price=Rows(table)), ("cost", "a")) == [None]
+        answers(unchecked(postgresql, stock=Rows(table)))
+    assert answers(unchecked(postgresql, price=Rows(table)), ("cost", "a")) == [None]
 
 
 # --- searches ---
@@ -322,7 +325,7 @@ def test_a_timestamp_without_milliseconds_is_refused_at_the_start(postgresql):
 
 def test_searches_agree_with_reads_of_decimals_that_have_drifted(sqlite):
     table = table_of(sqlite, "price decimal(10, 2)", "('a', 0.1 + 0.2)", "('b', 0.7 + 0.1)")
-    tables = Tables(sqlite, price=Rows(table, value=Converted("price", places=2)))
+    tables = unchecked(sqlite, price=Rows(table, value=Converted("price", places=2)))
     assert answers(tables, ("cost", "a"), ("cost", "b")) == [30, 80]
     assert answers(tables, *(("up_to", n) for n in (29, 30, 79, 80))) == [0, 1, 1, 2]
     assert answers(tables, *(("exactly", n) for n in (30, 79, 80))) == [True, False, True]
@@ -342,7 +345,7 @@ def test_a_form_that_searches_would_misjudge_is_refused(sqlite, type_, form):
     table = created(engine_for(sqlite), sa.Column("price", type_))
     rows = Rows(table, value=Converted("price", places=2 if form == "1.006" else None))
     name, read = ("kept", "get") if type_ is sa.Uuid else ("price", "cost")
-    tables = Tables(sqlite, **{name: rows})
+    tables = unchecked(sqlite, **{name: rows})
 
     async def main():
         async with opened(service_in(built(VALUES)), tables) as connection:
@@ -358,18 +361,18 @@ def test_a_form_that_searches_would_misjudge_is_refused(sqlite, type_, form):
 def test_a_boolean_other_than_0_or_1_is_refused(sqlite):
     table = table_of(sqlite, "flag boolean", "('a', 'f')", "('b', -1)", "('c', 1)")
     calls = (("is_flagged", key) for key in "abc")
-    assert answers(Tables(sqlite, flag=Rows(table)), *calls) == [REFUSED, REFUSED, True]
+    assert answers(unchecked(sqlite, flag=Rows(table)), *calls) == [REFUSED, REFUSED, True]
 
 
 def test_an_opaque_time_is_found_in_any_of_its_forms(sqlite):
     table = table_of(sqlite, "kept datetime", "('a', '2001-01-01 00:00:00')")
     time = pack(datetime.fromisoformat("2001-01-01"))
-    assert answers(Tables(sqlite, kept=Rows(table)), ("has", time)) == [True]
+    assert answers(unchecked(sqlite, kept=Rows(table)), ("has", time)) == [True]
 
 
 def test_a_search_passes_over_null_in_a_column_that_it_only_sorts(url):
     rows = Rows(table_of(url, "stock int", "('a', NULL)", "('b', 1)"))
-    tables = Tables(url, parents=rows, stock=rows)
+    tables = unchecked(url, parents=rows, stock=rows)
     assert answers(tables, ("least",)) == ["b"]
     sql(url, "DELETE FROM items WHERE id = 'b'")
     assert answers(tables, ("least",)) == [None]
@@ -421,7 +424,7 @@ def test_a_trigger_keeps_its_own_conflict_clause(sqlite):
 
 def test_a_tables_conflict_clause_deletes_no_other_row(sqlite):
     table = table_of(sqlite, "stock int UNIQUE ON CONFLICT REPLACE", "('a', 1)")
-    assert answers(Tables(sqlite, stock=Rows(table)), ("add", "b", 1)) == [REFUSED]
+    assert answers(unchecked(sqlite, stock=Rows(table)), ("add", "b", 1)) == [REFUSED]
     assert sql(sqlite, "SELECT * FROM items") == [("a", 1)]
 
 
@@ -448,6 +451,6 @@ role Front:
 
 def test_two_different_refused_calls_are_no_repetition(sqlite):
     module = service_in(built(TWICE)).module
-    tables = Tables(sqlite, stock=Rows(table_of(sqlite, "stock int CHECK (stock >= 0)")))
+    tables = unchecked(sqlite, stock=Rows(table_of(sqlite, "stock int CHECK (stock >= 0)")))
     with start(module, role="Front", services={"Store": tables}) as front:
         assert front.call(module.Both("a"), module.Done, timeout=30) == module.Done("a")

@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import pytest
-from accordant_runtime import Converted, Rows, Tables
+from accordant_runtime import Converted, Rows
 from accordant_runtime.services.connection import ServiceError
 
 from tests.manual import block
 from tests.services import test_mapping
 from tests.services.mapped import ledger
-from tests.services.mapped.support import built, service_in, sql
+from tests.services.mapped.support import built, service_in, sql, unchecked
 from tests.services.test_mapping import reflected, together
 from tests.services.test_mapping_exactness import REFUSED, answers, outcomes
 from tests.services.test_mapping_sums import total
@@ -26,7 +26,7 @@ def mapped(url, variable, type_, *rows, key="id", **functions):
         f"CREATE TABLE IF NOT EXISTS t (id text PRIMARY KEY, value {type_})",
         *(f"INSERT INTO t VALUES ({row})" for row in rows),
     )["t"]
-    return Tables(url, **{variable: Rows(table, key=key, value=Converted("value", **functions))})
+    return unchecked(url, **{variable: Rows(table, key=key, value=Converted("value", **functions))})
 
 
 def test_a_float_holds_a_time(url):

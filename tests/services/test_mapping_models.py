@@ -9,7 +9,7 @@ from decimal import Decimal
 
 import pytest
 import sqlalchemy as sa
-from accordant_runtime import Rows, Tables
+from accordant_runtime import Rows
 from accordant_runtime.payloads import pack
 from accordant_runtime.services.connection import CallRefused, ServiceError
 from sqlalchemy.ext.compiler import compiles
@@ -25,7 +25,7 @@ from sqlalchemy.orm import (
 from sqlalchemy.orm.exc import StaleDataError
 
 from tests.services import test_mapping, test_mapping_exactness
-from tests.services.mapped.support import built, in_own_process, sql
+from tests.services.mapped.support import built, in_own_process, sql, unchecked
 from tests.services.mapped.with_sqlalchemy import engine_for
 from tests.services.test_mapping import SHOP, call, items, refusal
 from tests.services.test_mapping_exactness import REFUSED, VALUES, answers, created, outcomes
@@ -54,7 +54,7 @@ def versioned(engine, **options):
 def test_an_update_raises_the_version_counter(url, given):
     engine = engine_for(url)
     item = versioned(engine)
-    tables = Tables(engine, stock=Rows(item if given == "class" else item.__table__))
+    tables = unchecked(engine, stock=Rows(item if given == "class" else item.__table__))
     assert answers(tables, ("add", "a", -1), ("add", "b", 1), ("add", "b", 1)) == [0, 1, 2]
     assert sql(url, "SELECT * FROM items ORDER BY id") == [("a", 0, 2), ("b", 2, 1)]
 
@@ -65,7 +65,7 @@ def test_an_object_that_an_operation_has_changed_is_stale(postgresql):
     item = versioned(engine)
     with Session(engine) as session:
         loaded = session.get(item, "a")
-        assert answers(Tables(engine, stock=Rows(item)), ("add", "a", -1)) == [0]
+        assert answers(unchecked(engine, stock=Rows(item)), ("add", "a", -1)) == [0]
         loaded.stock += 10
         with pytest.raises(StaleDataError):
             session.commit()
@@ -73,7 +73,7 @@ def test_an_object_that_an_operation_has_changed_is_stale(postgresql):
 
 def test_a_generator_of_versions_gets_the_present_one(url):
     item = versioned(engine_for(url), version_id_generator=lambda old: (old or 0) + 10)
-    assert answers(Tables(url, stock=Rows(item)), ("add", "a", 1)) == [2]
+    assert answers(unchecked(url, stock=Rows(item)), ("add", "a", 1)) == [2]
     assert sql(url, "SELECT version FROM items") == [(20,)]
 
 
@@ -83,7 +83,7 @@ def test_a_second_model_of_a_table_hides_no_rule_of_the_first(sqlite, order):
     sql(sqlite, "ALTER TABLE items ADD price int")
     columns = sa.Column("id", sa.Text, primary_key=True), sa.Column("price", sa.Integer)
     rows = [("stock", Rows(item)), ("price", Rows(sa.Table("items", sa.MetaData(), *columns)))]
-    assert answers(Tables(sqlite, **dict(rows[::order])), ("add", "a", 1), ("add", "b", 1)) == [
+    assert answers(unchecked(sqlite, **dict(rows[::order])), ("add", "a", 1), ("add", "b", 1)) == [
         2,
         1,
     ]
@@ -93,9 +93,9 @@ def test_a_second_model_of_a_table_hides_no_rule_of_the_first(sqlite, order):
 def test_a_version_that_only_the_application_sets_must_be_raised_by_the_operation(sqlite):
     item = versioned(engine_for(sqlite), version_id_generator=False)
     assert "`add` assigns to `stock`, but the application itself sets" in refusal(
-        Tables(sqlite, stock=Rows(item))
+        unchecked(sqlite, stock=Rows(item))
     )
-    mapped = Tables(sqlite, stock=Rows(item), price=Rows(item, value="version"))
+    mapped = unchecked(sqlite, stock=Rows(item), price=Rows(item, value="version"))
     [refused] = outcomes(mapped, ("add", "a", 1))
     assert "items.version is the model's version counter" in str(refused)
 
@@ -108,7 +108,7 @@ def test_an_update_sets_what_the_model_sets(url):
         count,
         sa.Column("before", sa.Integer, onupdate=count + 5),
     )
-    tables = Tables(url, stock=Rows(created(engine_for(url), *columns)))
+    tables = unchecked(url, stock=Rows(created(engine_for(url), *columns)))
     assert answers(tables, ("add", "a", 1), ("add", "b", 1)) == [1, 1]
     assert answers(tables, ("add", "a", 1), ("add", "b", 0)) == [2, 1]
     rows = [("a", 2, "changed", 0, 5), ("b", 1, "new", 0, None)]
@@ -131,7 +131,7 @@ def test_a_new_row_gets_the_defaults_of_a_dataclass(sqlite):
         note: Mapped[str | None] = mapped_column(default=None)
 
     Base.metadata.create_all(engine_for(sqlite))
-    assert answers(Tables(sqlite, stock=Rows(Item)), ("add", "a", 1)) == [1]
+    assert answers(unchecked(sqlite, stock=Rows(Item)), ("add", "a", 1)) == [1]
     assert sql(sqlite, "SELECT * FROM items") == [("a", 1, "made", "web", None)]
 
 
@@ -149,7 +149,7 @@ def test_a_deletion_that_only_the_orm_would_cascade_is_refused(sqlite):
         address = relationship(Address, cascade="all")
 
     base.metadata.create_all(engine_for(sqlite))
-    assert "Order.address cascades deletions" in refusal(Tables(sqlite, open=Rows(Order)))
+    assert "Order.address cascades deletions" in refusal(unchecked(sqlite, open=Rows(Order)))
 
 
 def test_a_deletion_from_the_table_of_a_child_class_is_refused(sqlite):
@@ -162,8 +162,8 @@ def test_a_deletion_from_the_table_of_a_child_class_is_refused(sqlite):
         id = sa.Column(sa.ForeignKey(Place.id), primary_key=True)
 
     Place.metadata.create_all(engine_for(sqlite))
-    assert "Cafe inherits from Place" in refusal(Tables(sqlite, open=Rows(Cafe.__table__)))
-    assert call(Tables(sqlite, open=Rows(Place)), "leave", "a") is None
+    assert "Cafe inherits from Place" in refusal(unchecked(sqlite, open=Rows(Cafe.__table__)))
+    assert call(unchecked(sqlite, open=Rows(Place)), "leave", "a") is None
 
 
 def test_a_model_whose_relatives_are_not_imported_yet_works(sqlite):
@@ -175,14 +175,14 @@ def test_a_model_whose_relatives_are_not_imported_yet_works(sqlite):
         lines = relationship("Line", cascade="all")
 
     base.metadata.create_all(engine_for(sqlite))
-    assert call(Tables(sqlite, open=Rows(Order)), "enter", "a") is None
+    assert call(unchecked(sqlite, open=Rows(Order)), "enter", "a") is None
 
     class Line(base):
         __tablename__ = "lines"
         id = sa.Column(sa.ForeignKey(Order.id), primary_key=True)
 
     assert Order(id="b").lines == []
-    assert call(Tables(sqlite, open=Rows(Order)), "leave", "a") is None
+    assert call(unchecked(sqlite, open=Rows(Order)), "leave", "a") is None
 
 
 # --- values ---
@@ -196,7 +196,7 @@ def test_local_times_are_refused(url, monkeypatch):
         engine = sa.create_engine(engine.url, connect_args={"options": "-ctimezone=Japan"})
         default = sa.func.now()
     table = created(engine, sa.Column("stock", sa.DateTime, default=default))
-    assert "stores local times there (J" in refusal(Tables(engine, stock=Rows(table)))
+    assert "stores local times there (J" in refusal(unchecked(engine, stock=Rows(table)))
     engine.dispose()
 
 
@@ -229,7 +229,7 @@ def test_any_expression_on_the_sessions_clock_shows_local_times(postgresql, defa
 def test_a_function_around_the_clock_may_show_local_times(sqlite, monkeypatch, default, is_local):
     monkeypatch.setattr(time, "tzname", ("JST", "JST"))
     column = sa.Column("stock", sa.DateTime, default=default)
-    tables = Tables(sqlite, stock=Rows(created(engine_for(sqlite), column)))
+    tables = unchecked(sqlite, stock=Rows(created(engine_for(sqlite), column)))
     if is_local:
         assert "stores local times there (JST)" in refusal(tables)
     else:
@@ -239,7 +239,7 @@ def test_a_function_around_the_clock_may_show_local_times(sqlite, monkeypatch, d
 def test_sqlites_local_clock_shows_local_times(sqlite, monkeypatch):
     monkeypatch.setattr(time, "tzname", ("JST", "JST"))
     column = sa.Column("stock", sa.DateTime, default=sa.func.datetime("now", "localtime"))
-    tables = Tables(sqlite, stock=Rows(created(engine_for(sqlite), column)))
+    tables = unchecked(sqlite, stock=Rows(created(engine_for(sqlite), column)))
     assert "stores local times there (JST)" in refusal(tables)
 
 
@@ -250,7 +250,7 @@ def test_a_default_may_have_sql_for_only_one_database(sqlite):
 
     compiles(UtcNow, "sqlite")(lambda *_, **__: "CURRENT_TIMESTAMP")
     columns = sa.Column("stock", sa.Integer), sa.Column("at", sa.DateTime, default=UtcNow())
-    tables = Tables(sqlite, stock=Rows(created(engine_for(sqlite), *columns)))
+    tables = unchecked(sqlite, stock=Rows(created(engine_for(sqlite), *columns)))
     assert call(tables, "add", "a", 1) == 1
 
 
@@ -260,7 +260,7 @@ def test_jsons_null_is_none(url):
     with engine.begin() as connection:
         connection.execute(table.insert().values(id="a", kept=None))
     calls = ("get", "a"), ("put", "a", "x"), ("get", "a")
-    assert answers(Tables(engine, kept=Rows(table)), *calls) == [None, None, "x"]
+    assert answers(unchecked(engine, kept=Rows(table)), *calls) == [None, None, "x"]
 
 
 @pytest.mark.ci
@@ -271,7 +271,7 @@ def test_a_domain_has_the_values_of_its_type(postgresql):
         test_mapping.reflected(postgresql, *domains, f"CREATE TABLE items ({columns})")["items"]
     )
     sql(postgresql, "INSERT INTO items VALUES ('a', 1, 2)")
-    tables = Tables(postgresql, stock=rows, price=rows)
+    tables = unchecked(postgresql, stock=rows, price=rows)
     assert answers(tables, ("add", "a", 1), ("cost", "a"), ("up_to", 2)) == [2, 2, 1]
 
 
@@ -284,7 +284,7 @@ def test_the_least_integer_of_a_column_can_be_stored(url):
 def test_sqlite_ignores_the_case_of_a_column(sqlite):
     sql(sqlite, "CREATE TABLE Items (ID text PRIMARY KEY, Stock int)")
     columns = sa.Column("id", sa.Text, primary_key=True), sa.Column("stock", sa.Integer)
-    tables = Tables(sqlite, stock=Rows(sa.Table("items", sa.MetaData(), *columns)))
+    tables = unchecked(sqlite, stock=Rows(sa.Table("items", sa.MetaData(), *columns)))
     assert [call(tables, "add", "a", 1) for _ in range(2)] == [1, 2]
 
 
@@ -302,7 +302,7 @@ def test_a_key_in_another_form_gets_no_second_row(sqlite, type_, key, form):
     table = created(engine_for(sqlite), sa.Column("stock", sa.Integer), key=type_)
     sql(sqlite, f"INSERT INTO items VALUES ({form}, 5)")
     with pytest.raises(CallRefused, match=r"items\.id is not written as the model writes it"):
-        call(Tables(sqlite, stock=Rows(table)), "add", pack(key), 1)
+        call(unchecked(sqlite, stock=Rows(table)), "add", pack(key), 1)
     assert sql(sqlite, "SELECT stock FROM items") == [(5,)]
 
 
@@ -310,7 +310,7 @@ def test_a_key_that_no_lookup_would_find_is_refused_at_the_start(sqlite):
     table = created(engine_for(sqlite), sa.Column("stock", sa.Integer), key=sa.DateTime)
     sql(sqlite, "INSERT INTO items VALUES ('2027-03-01 13:00:00+01:00', 5)")
     with pytest.raises(ServiceError, match=r"a lookup would go wrong.*items\.id"):
-        answers(Tables(sqlite, stock=Rows(table)))
+        answers(unchecked(sqlite, stock=Rows(table)))
 
 
 # --- Django ---

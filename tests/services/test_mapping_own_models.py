@@ -64,16 +64,18 @@ def run(tables, *calls, text=PAYMENTS):
     return together(tables, *calls, service=service_in(built(text)))
 
 
-def copied(url, folder, text=PAYMENTS):
+def copied(url, folder, text=PAYMENTS, without=()):
     """Make a payment, and return the mapping of a new database with the rows of all models."""
     tables, metadata = wallets(url)
     source, target = engine_for(url), engine_for(f"sqlite:///{folder}/copy.db")
     for engine in source, target:
         metadata.create_all(engine)
     assert run(tables, ("pay", "p", "ann")) == [10]
+    names = metadata.tables.keys() - set(without)
     with source.connect() as reading, target.begin() as writing:
         for table in metadata.tables.values():
-            writing.execute(table.insert(), reading.execute(table.select()).mappings().all())
+            for row in reading.execute(table.select()).mappings() if table.name in names else ():
+                writing.execute(table.insert(), row)
     source.dispose()
     target.dispose()
     return wallets(f"sqlite:///{folder}/copy.db", text)[0]
@@ -110,14 +112,14 @@ def test_rows_whose_keys_no_lookup_would_find_are_refused(tmp_path):
     swapped = PAYMENTS.replace(
         "Pair(payment: Payment, customer: Customer)", "Pair(customer: Customer, payment: Payment)"
     ).replace("Pair(payment, customer)", "Pair(customer, payment)")
-    tables = copied(f"sqlite:///{tmp_path}/app.db", tmp_path, swapped)
+    tables = copied(f"sqlite:///{tmp_path}/app.db", tmp_path, swapped, ["payments__store"])
     with pytest.raises(ServiceError, match="another order"):
         run(tables, text=swapped)
 
 
 def test_a_node_leaves_the_tables_to_the_migrations(url):
     sql(url, "CREATE TABLE wallet (customer text PRIMARY KEY, balance int)")
-    with pytest.raises(ServiceError, match=r"no table payments__store__seen.*migrations"):
+    with pytest.raises(ServiceError, match=r"no table payments__store.*migrations"):
         run(wallets(url)[0])
 
 
@@ -125,7 +127,7 @@ def test_alembic_sees_the_tables_but_not_their_indexes():
     _, metadata = wallets("sqlite://")
     include = alembic_filter(built(PAYMENTS), metadata=metadata)
     assert include("payments__store__seen", "table", {})
-    assert not include("payments__store", "table", {})
+    assert not include("payments__front__requests", "table", {})
     assert not include("any", "index", {"table_name": "payments__store__seen"})
     assert include("any", "index", {"table_name": "wallet"})
 

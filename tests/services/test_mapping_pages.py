@@ -13,7 +13,6 @@ from accordant_runtime import (
     ClientError,
     Converted,
     Rows,
-    Tables,
     TaskEnded,
     Unavailable,
     load_module,
@@ -21,9 +20,12 @@ from accordant_runtime import (
 )
 
 from tests.manual import block, read, session, shell_in
+from tests.services.mapped.support import unchecked
 
 GUIDE = "docs/backend/own-tables.md"
-ITEM = re.compile(r"<!-- file (\S+) -->\n```\w*\n(.*?)```\n|```console\n(.*?)```\n", re.DOTALL)
+ITEM = re.compile(
+    r"<!-- (file|append) (\S+) -->\n```\w*\n(.*?)```\n|```console\n(.*?)```\n", re.DOTALL
+)
 
 
 def test_the_readme_shows_the_guides_mapping():
@@ -35,10 +37,11 @@ def test_the_guide_and_the_reference_run_as_shown(tmp_path):
     (tmp_path / "generated").mkdir()  # or the shell would link to the repository's
     with shell_in(tmp_path) as shell:
         shell.environment["PYTHONPATH"] = "."
-        for name, content, console in ITEM.findall(read(GUIDE)):
+        for verb, name, content, console in ITEM.findall(read(GUIDE)):
             if name:
                 (shell.directory / name).parent.mkdir(exist_ok=True)
-                shell.write(name, content)
+                before = (shell.directory / name).read_text() if verb == "append" else ""
+                shell.write(name, before + content)
             for command, shown in session(console):
                 if command.startswith("export "):
                     variable, _, value = command.removeprefix("export ").partition("=")
@@ -99,7 +102,7 @@ def shop_without_orders(spec, folder):
     }
     if "orders:" in spec:
         rows["orders"] = Rows(found.tables["orders"], value="customer")
-    with start(stock, role="Shop", services={"Store": Tables(engine, **rows)}) as shop:
+    with start(stock, role="Shop", services={"Store": unchecked(engine, **rows)}) as shop:
         request = stock.Reserve(7, "lamp", 1)
         yield (
             partial(shop.call, request, stock.Reserved, queue=True),

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 import pytest
-from accordant_runtime import Rows, ServiceError, Tables, start
+from accordant_runtime import Rows, ServiceError, start
 
 from tests.servers.postgresql import wait_until
 from tests.services import test_mapping, test_mapping_exactness
-from tests.services.mapped.support import built, service_in, sql
+from tests.services.mapped.support import built, service_in, sql, unchecked
 from tests.services.mapped.with_sqlalchemy import engine_for
 from tests.services.test_mapping import ITEMS, items, reflected, refusal, together
 from tests.services.test_mapping_exactness import answers
@@ -24,7 +24,7 @@ REMOVAL = "`leave` removes from `open`, but deleting a row of open would also ch
 
 def both(url, *statements):
     found = reflected(url, OPEN, *statements)
-    return Tables(url, open=Rows(found["open"]), stock=Rows(found["items"]))
+    return unchecked(url, open=Rows(found["open"]), stock=Rows(found["items"]))
 
 
 def trigger(url, event, table, code):
@@ -55,7 +55,7 @@ def test_an_unlogged_partition_is_refused(postgresql):
 @pytest.mark.ci
 def test_a_table_and_its_partition_are_not_both_mapped(postgresql):
     found = reflected(postgresql, PARTITIONED, "CREATE TABLE rest PARTITION OF items DEFAULT")
-    tables = Tables(postgresql, stock=Rows(found["items"]), open=Rows(found["rest"]))
+    tables = unchecked(postgresql, stock=Rows(found["items"]), open=Rows(found["rest"]))
     assert "have the same rows" in refusal(tables)
 
 
@@ -82,12 +82,10 @@ def test_the_message_of_a_trigger_is_no_deletion(sqlite):
     assert together(tables, ("add", "a", 1), ("add", "a", 1)) == [1, 2]
 
 
-def test_a_trigger_behind_a_cascade_is_logged(url):
+def test_a_trigger_behind_a_cascade_must_be_accepted(url):
     code = "UPDATE items SET stock = 0"
-    log = []
-    together(both(url, ITEMS, MIDDLE, *trigger(url, "DELETE", "middle", code)), log=log)
-    [[named]] = [one["triggers"] for one in log if one["event"] == "mapped table has triggers"]
-    assert named.replace("public.", "") == "tidy on middle"
+    tables = both(url, ITEMS, MIDDLE, *trigger(url, "DELETE", "middle", code))
+    assert "accept=['tidy']" in refusal(tables)
 
 
 def test_a_deletion_that_reaches_a_variable_through_an_update_is_refused(url):
@@ -96,14 +94,12 @@ def test_a_deletion_that_reaches_a_variable_through_an_update_is_refused(url):
 
 
 @pytest.mark.ci
-def test_a_rule_is_logged_or_refused_like_a_trigger(postgresql):
+def test_a_rule_runs_or_is_refused_like_a_trigger(postgresql):
     history = "CREATE TABLE history (id text)"
     rule = "CREATE RULE keep AS ON UPDATE TO items DO ALSO INSERT INTO history VALUES (OLD.id)"
     tables = both(postgresql, ITEMS, history, rule)
-    log = []
-    assert together(tables, ("add", "a", 1), ("add", "a", 1), log=log) == [1, 2]
+    assert together(tables, ("add", "a", 1), ("add", "a", 1)) == [1, 2]
     assert sql(postgresql, "SELECT * FROM history") == [("a",)]
-    assert [one["triggers"] for one in log if "triggers" in one] == [["keep"]]
     sql(postgresql, "CREATE RULE tidy AS ON DELETE TO open DO ALSO DELETE FROM items")
     assert f"{REMOVAL}, through tidy on public.open" in refusal(tables)
 
@@ -139,8 +135,8 @@ def test_a_cascade_into_the_table_of_another_service_is_refused(url):
     found = reflected(url, OPEN, ITEMS.replace("KEY", "KEY REFERENCES open ON DELETE CASCADE"))
     module = service_in(built(TWO)).module
     services = {
-        "Store": Tables(engine, open=Rows(found["open"])),
-        "Books": Tables(engine, stock=Rows(found["items"])),
+        "Store": unchecked(engine, open=Rows(found["open"])),
+        "Books": unchecked(engine, stock=Rows(found["items"])),
     }
     with (
         pytest.raises(ServiceError, match=r"would also change `Books\.stock`"),
@@ -170,7 +166,7 @@ def test_an_opaque_type_stands_for_one_column(url, key, target, meaning):
         f"CREATE TABLE items (id int PRIMARY KEY, code int NOT NULL UNIQUE {key}, stock int)",
         f"CREATE TABLE holds (item int PRIMARY KEY REFERENCES {target})",
     )
-    tables = Tables(url, stock=Rows(found["items"], key="code"), parents=Rows(found["holds"]))
+    tables = unchecked(url, stock=Rows(found["items"], key="code"), parents=Rows(found["holds"]))
     if meaning is None:
         assert answers(tables, ("add", 1, 0)) == [0]
     else:

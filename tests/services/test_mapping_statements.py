@@ -8,7 +8,7 @@ from decimal import Decimal
 
 import pytest
 import sqlalchemy as sa
-from accordant_runtime import Converted, Rows, Tables
+from accordant_runtime import Converted, Rows
 from accordant_runtime.payloads import pack
 from accordant_runtime.services.connection import ServiceError
 from accordant_runtime.services.mapping.sqlalchemy_statements import SQLAlchemyBuilder
@@ -16,7 +16,7 @@ from sqlalchemy.dialects.postgresql import TSVECTOR
 
 from tests.servers.postgresql import PgBouncer, shared
 from tests.services import test_mapping, test_mapping_exactness
-from tests.services.mapped.support import built, in_own_process, opened, service_in, sql
+from tests.services.mapped.support import built, in_own_process, opened, service_in, sql, unchecked
 from tests.services.mapped.with_sqlalchemy import engine_for
 from tests.services.test_mapping import SECRET, together
 from tests.services.test_mapping_exactness import REFUSED, VALUES, answers, created, outcomes
@@ -53,7 +53,7 @@ def test_a_type_that_converts_in_sql_works_as_in_the_application(url):
     table = created(engine, sa.Column("kept", MARKED), sa.Column("name", MARKED, default="new"))
     with engine.begin() as connection:
         connection.execute(table.insert().values(id="old", kept="y", name="old"))
-    tables = Tables(engine, kept=Rows(table))
+    tables = unchecked(engine, kept=Rows(table))
     puts = ("put", "a", "x"), ("put", "b", "it's"), ("put", "old", "z")
     assert answers(tables, ("get", "old"), *puts) == ["y", None, None, None]
     assert answers(tables, ("has", "x"), ("has", "y"), ("has", "%X")) == [True, False, False]
@@ -62,7 +62,7 @@ def test_a_type_that_converts_in_sql_works_as_in_the_application(url):
 
 
 def test_a_value_that_its_sql_does_not_bring_back_is_refused(url):
-    tables = Tables(url, kept=Rows(created(engine_for(url), sa.Column("kept", MARKED))))
+    tables = unchecked(url, kept=Rows(created(engine_for(url), sa.Column("kept", MARKED))))
     refused, answer = outcomes(tables, ("put", "a", "X"), ("put", "b", "x"))
     assert "items.kept does not keep" in str(refused)
     assert (answer, sql(url, "SELECT * FROM items")) == (None, [("b", "%X")])
@@ -72,13 +72,13 @@ def test_a_search_follows_the_order_of_converted_numbers(url):
     negated = converting(sa.Integer, lambda value: -value, lambda column: -column)
     table = created(engine_for(url), sa.Column("price", negated))
     sql(url, "INSERT INTO items VALUES ('a', -1), ('b', -2), ('c', -3), ('d', NULL)")
-    assert answers(Tables(url, price=Rows(table)), ("up_to", 2), ("exactly", 3)) == [2, True]
+    assert answers(unchecked(url, price=Rows(table)), ("up_to", 2), ("exactly", 3)) == [2, True]
 
 
 def test_a_key_that_converts_in_sql_is_refused(sqlite):
     table = created(engine_for(sqlite), sa.Column("stock", sa.Integer), key=MARKED)
     with pytest.raises(ServiceError, match=r"items\.id: .* in SQL.* another column as the key"):
-        answers(Tables(sqlite, stock=Rows(table)))
+        answers(unchecked(sqlite, stock=Rows(table)))
 
 
 @pytest.mark.parametrize("side", ["write", "read"])
@@ -86,7 +86,7 @@ def test_sql_that_the_node_cannot_run_is_refused_at_the_start(url, side):
     type_ = converting(sa.Text, **{side: sa.func.only_in_the_application})
     table = created(engine_for(url), sa.Column("kept", type_))
     with pytest.raises(ServiceError, match=r"items\.kept: .*only_in_the_application.*in Python"):
-        answers(Tables(url, kept=Rows(table)))
+        answers(unchecked(url, kept=Rows(table)))
 
 
 @pytest.mark.ci
@@ -124,7 +124,7 @@ def test_a_conversion_may_change_the_type_and_its_secret_stays_a_parameter(postg
             return await connection.call("get", ("a",)), await connection.call("cost", ("old",))
 
     texts = []
-    assert asyncio.run(main(Tables(postgresql, kept=Rows(table), price=price))) == ("x", 150)
+    assert asyncio.run(main(unchecked(postgresql, kept=Rows(table), price=price))) == ("x", 150)
     assert "convert_to" in str(texts)
     assert SECRET not in str(texts)
     stored = sql(postgresql, "SELECT kept, words::text FROM items WHERE id = 'a'")
@@ -142,7 +142,7 @@ def test_a_default_in_sql_keeps_its_parameters(url):
         sa.Column("listed", sa.Text, default=listed),
         sa.Column("plain", sa.Text, default=sa.text("'%s 1'")),
     )
-    tables = Tables(url, stock=Rows(table))
+    tables = unchecked(url, stock=Rows(table))
     assert answers(tables, ("add", "a", 1), ("add", "b", 1)) == [1, 1]
     assert answers(tables, ("add", "a", 1)) == [2]
     counts = "SELECT count(DISTINCT number), listed, plain FROM items GROUP BY listed, plain"
@@ -171,14 +171,14 @@ def check_odd_names(tables):
 
 
 def test_odd_names_stay_names(url):
-    check_odd_names(Tables(url, stock=odd_table(url)))
+    check_odd_names(unchecked(url, stock=odd_table(url)))
 
 
 @pytest.mark.slow
 def test_odd_names_and_several_rows_work_behind_a_pooler(postgresql):
     rows = odd_table(postgresql)
     with PgBouncer(shared(), default_pool_size=1) as pooler:
-        check_odd_names(Tables(pooler.url(postgresql), stock=rows))
+        check_odd_names(unchecked(pooler.url(postgresql), stock=rows))
 
 
 def test_a_shape_of_statement_is_built_once(sqlite, monkeypatch):
@@ -196,7 +196,7 @@ def test_a_shape_of_statement_is_built_once(sqlite, monkeypatch):
     monkeypatch.setattr(SQLAlchemyBuilder, "build", lambda *a: requests.append(a) or build(*a))
     columns = sa.Column("stock", sa.Integer), sa.Column("price", sa.Integer)
     rows = Rows(created(engine_for(sqlite), *columns))
-    asyncio.run(main(Tables(sqlite, stock=rows, price=rows)))
+    asyncio.run(main(unchecked(sqlite, stock=rows, price=rows)))
     assert counts[0] == counts[-1] > 0
 
 
@@ -223,21 +223,24 @@ def test_an_integer_that_a_column_turns_into_a_float_is_refused(sqlite):
         sa.Column("id", sa.Text, primary_key=True),
         sa.Column("stock", sa.Integer),
     )
-    assert answers(Tables(sqlite, stock=Rows(table)), ("add", "a", 1)) == [REFUSED]
+    assert answers(unchecked(sqlite, stock=Rows(table)), ("add", "a", 1)) == [REFUSED]
     assert sql(sqlite, "SELECT * FROM items") == []
 
 
 def test_a_decimal_that_a_column_turns_into_an_integer_is_kept(sqlite):
     table = created(engine_for(sqlite), sa.Column("kept", sa.Numeric(8, 2)))
     two = pack(Decimal(2))
-    assert answers(Tables(sqlite, kept=Rows(table)), ("put", "a", two), ("get", "a")) == [None, two]
+    assert answers(unchecked(sqlite, kept=Rows(table)), ("put", "a", two), ("get", "a")) == [
+        None,
+        two,
+    ]
 
 
 def test_a_text_among_integers_that_are_searched_is_refused(sqlite):
     table = created(engine_for(sqlite), sa.Column("price", sa.Integer))
     sql(sqlite, "INSERT INTO items VALUES ('a', 'many')")
     with pytest.raises(ServiceError, match=r"a search would go wrong.*items\.price"):
-        answers(Tables(sqlite, price=Rows(table)))
+        answers(unchecked(sqlite, price=Rows(table)))
 
 
 # --- the start ---
@@ -275,7 +278,7 @@ def test_operations_that_insert_under_a_numbered_key_are_named_at_the_start(sqli
     columns = (sa.Column(name, sa.Integer, nullable=False) for name in ("tries", "due"))
     table = created(engine_for(sqlite), *columns, key=sa.Integer)
     log = []
-    together(Tables(sqlite, jobs=Rows(table)), log=log, service=service_in(built(JOBS)))
+    together(unchecked(sqlite, jobs=Rows(table)), log=log, service=service_in(built(JOBS)))
     named = [one for one in log if one["event"] == "operation cannot create its rows"]
     assert [one["operation"] for one in named] == ["Store.offer", "Store.put"]
     assert "the database numbers items.id" in named[0]["reason"]

@@ -6,7 +6,7 @@ import accordant
 import pytest
 import sqlalchemy as sa
 from accordant.emit.indexing import searches
-from accordant_runtime import Rows, Tables
+from accordant_runtime import Rows
 from accordant_runtime.cluster.faults.steered_calls import _Scanning
 from accordant_runtime.services.connection import CallRefused
 from accordant_runtime.services.indexing.index_names import stored_name
@@ -16,7 +16,7 @@ from accordant_runtime.services.indexing.indexes import Searcher
 from tests.features.data.tools import validation
 from tests.services import test_mapping
 from tests.services.mapped import ledger
-from tests.services.mapped.support import built, in_own_process, service_in, sql
+from tests.services.mapped.support import built, in_own_process, service_in, sql, unchecked
 from tests.services.mapped.with_sqlalchemy import engine_for
 from tests.services.test_indexes import with_operation
 from tests.services.test_mapping import together
@@ -166,5 +166,5 @@ service Store:
 """
     table = test_mapping.reflected(url, "CREATE TABLE tag (id integer PRIMARY KEY)")["tag"]
     sql(url, "INSERT INTO tag VALUES (7)")
-    tables = Tables(engine_for(url), tags=Rows(table))
+    tables = unchecked(engine_for(url), tags=Rows(table))
     assert together(tables, ("only", 7), ("only", 8), service=service_in(built(text))) == [7, 0]

@@ -17,9 +17,7 @@ from accordant_runtime import (
     ConfigError,
     Rows,
     ServiceError,
-    Tables,
     operations,
-    start,
 )
 from accordant_runtime.services import places
 from accordant_runtime.services.snapshots import Reading
@@ -31,7 +29,15 @@ from tests.servers.postgresql import shared
 from tests.services import test_mapping, test_row_numbers
 from tests.services.mapped import comparison
 from tests.services.mapped.bank import ROWS, TABLES, Wallet, bank, filled, store_on
-from tests.services.mapped.support import ROOT, built, in_own_process, opened, service_in, sql
+from tests.services.mapped.support import (
+    ROOT,
+    built,
+    in_own_process,
+    opened,
+    service_in,
+    sql,
+    unchecked,
+)
 from tests.services.mapped.with_sqlalchemy import engine_for
 from tests.services.test_mapping import ITEMS, reflected
 
@@ -74,7 +80,7 @@ def test_a_call_commits_and_rolls_back_with_its_caller(place):
             assert sql(url, BALANCES) == UNCHANGED
             getattr(session, end)()
         assert sql(url, BALANCES) == expected
-    state = asyncio.run(places.read(Reading(bank().module, "Store"), Tables(engine, **ROWS)))
+    state = asyncio.run(places.read(Reading(bank().module, "Store"), unchecked(engine, **ROWS)))
     assert (state.visits, [*state.journal]) == ({"a%s :b ?'\\\"": 1}, ["r", "s"])
 
 
@@ -151,7 +157,7 @@ def test_an_object_is_expired_if_its_subclass_has_a_column_named_like_the_key(tm
     Base.metadata.create_all(engine)
     with Session(engine) as session:
         session.add(book := Book(code="a", isbn="b", stock=0))
-        adding(Tables(stock=Rows(Item, key="code")), built(PUBLIC), session).add("a")
+        adding(unchecked(stock=Rows(Item, key="code")), built(PUBLIC), session).add("a")
         assert book.stock == 1
 
 
@@ -336,7 +342,7 @@ PUBLIC = PRIVATE.replace("operation add", "public operation add")
 @pytest.fixture
 def shop(url):
     engine = sa.create_engine(url.replace("postgresql:", "postgresql+psycopg:"))
-    yield Tables(engine, stock=Rows(reflected(url, ITEMS)["items"]))
+    yield unchecked(engine, stock=Rows(reflected(url, ITEMS)["items"]))
     engine.dispose()
 
 
@@ -385,7 +391,7 @@ def test_equal_keys_have_one_lock():
     url = shared().database()
     engine = sa.create_engine(url.replace("postgresql:", "postgresql+psycopg:"))
     table = reflected(url, ITEMS.replace("id text", "id numeric"))["items"]
-    tables = Tables(engine, stock=Rows(table))
+    tables = unchecked(engine, stock=Rows(table))
     held = []
     for key in "1.0", "1.000":
         with engine.connect() as connection:
@@ -394,18 +400,6 @@ def test_equal_keys_have_one_lock():
             held.append({*connection.exec_driver_sql(query + "pg_backend_pid()")})
     engine.dispose()
     assert held[0] == held[1] != set()
-
-
-@pytest.mark.ci
-def test_a_call_to_a_node_warns_inside_a_transaction(shop, recwarn):
-    module = service_in(built(PUBLIC)).module
-    with start(module, role="Front", services={"Store": shop}, constants={"most": 2}) as front:
-        assert front.call(module.Add("a"), module.Level, timeout=30).n == 1
-        with shop.database.begin(), pytest.warns(RuntimeWarning, match="operations") as caught:
-            front.call(module.Add("a"), module.Level, timeout=30)
-        assert caught[0].filename == __file__
-        front.call(module.Add("a"), module.Level, timeout=30)
-    assert not [one for one in recwarn if one.category is RuntimeWarning]
 
 
 def test_an_operation_that_counts_nodes_is_refused_where_they_are_unknown():
@@ -453,8 +447,8 @@ def family(tmp_path, *, enforced):
     engine = sa.create_engine(url, poolclass=sa.NullPool)
     sa.event.listen(engine, "connect", lambda c, _: c.execute(f"PRAGMA foreign_keys = {enforced}"))
     module = service_in(built(FAMILY.replace("Family", f"Family{enforced}"))).module
-    store = operations(module.StoreOperations, Tables(parents=Rows(tables["parent"])), engine)
-    other = Tables(children=Rows(tables["child"]))
+    store = operations(module.StoreOperations, unchecked(parents=Rows(tables["parent"])), engine)
+    other = unchecked(children=Rows(tables["child"]))
     return store, lambda: operations(module.OtherOperations, other, engine)
 
 

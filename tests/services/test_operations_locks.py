@@ -11,14 +11,14 @@ from itertools import count, product
 
 import pytest
 import sqlalchemy as sa
-from accordant_runtime import CallRefused, ServiceError, Tables
+from accordant_runtime import CallRefused, ServiceError
 from accordant_runtime.services.mapping.locking import locks, transaction
 from accordant_runtime.services.mapping.locking.habits import Habits
 from accordant_runtime.services.sql.database import QueuedCall
 
 from tests.servers.postgresql import shared
 from tests.services.mapped.bank import FILLING, ROWS, bank, filled, store_on
-from tests.services.mapped.support import application, opened, sql
+from tests.services.mapped.support import application, opened, sql, unchecked
 
 pytestmark = pytest.mark.ci
 
@@ -159,7 +159,7 @@ def rigged():
     with ThreadPoolExecutor(3) as pool, application(url) as watcher:
         pool.submit(loop.run_forever)
         try:
-            opening = stack.enter_async_context(opened(bank(), Tables(url, **ROWS)))
+            opening = stack.enter_async_context(opened(bank(), unchecked(url, **ROWS)))
             connection = asyncio.run_coroutine_threadsafe(opening, loop).result()
             yield Rig(url, engine, connection, loop, watcher, pool)
         finally:

@@ -8,13 +8,13 @@ from contextlib import closing
 from functools import partial
 
 import pytest
-from accordant_runtime import Rows, Tables
+from accordant_runtime import Rows
 from accordant_runtime.services import places
 from accordant_runtime.services.engines.postgresql import open_database
 from accordant_runtime.services.snapshots import Reading
 
 from tests.servers.postgresql import shared, wait_until
-from tests.services.mapped.support import application, opened, sql
+from tests.services.mapped.support import application, opened, sql, unchecked
 from tests.services.test_mapping import ITEMS, call, items, reflected, shop
 
 pytestmark = pytest.mark.ci
@@ -83,7 +83,7 @@ def test_a_reader_sees_the_rows_of_a_table_that_is_being_rewritten(table):
 def test_a_call_gives_way_to_a_migration_of_several_tables():
     url = shared().database()
     found = reflected(url, ITEMS, "CREATE TABLE open (id text PRIMARY KEY)")
-    tables = Tables(url, stock=Rows(found["items"]), open=Rows(found["open"]))
+    tables = unchecked(url, stock=Rows(found["items"]), open=Rows(found["open"]))
     # By then the server has looked for a deadlock on the node's behalf, which it does only once.
     statements = [rewrite("open"), "SELECT pg_sleep(1.2)", rewrite("items")]
     assert call_during_migration(url, tables, statements, "add", ("a", 1)) == 1
@@ -92,6 +92,6 @@ def test_a_call_gives_way_to_a_migration_of_several_tables():
 def test_a_start_gives_way_to_a_migration_of_several_tables():
     url = shared().database()
     found = reflected(url, ITEMS, "CREATE TABLE open (id text PRIMARY KEY)")
-    tables = Tables(url, stock=Rows(found["items"]), open=Rows(found["open"]))
+    tables = unchecked(url, stock=Rows(found["items"]), open=Rows(found["open"]))
     statements = [rewrite("open"), "SELECT pg_sleep(1.2)", rewrite("items")]
     assert during_migration(url, statements, partial(call, tables, "add", "a", 1)) == 1

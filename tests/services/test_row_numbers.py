@@ -10,7 +10,7 @@ import pytest
 import sqlalchemy as sa
 from accordant.modelcheck.liveness import eventually
 from accordant.verdict import Unknown
-from accordant_runtime import Rows, Tables
+from accordant_runtime import Rows
 from accordant_runtime.services.connection import CallRefused
 
 from tests.command.running import run
@@ -18,7 +18,7 @@ from tests.features.data.tools import error_of
 from tests.fuzz.cases import compiled
 from tests.fuzz.services import Comparison, Outcome
 from tests.services import test_mapping, test_mapping_exactness, test_public_operations
-from tests.services.mapped.support import built, opened, service_in, sql
+from tests.services.mapped.support import built, opened, service_in, sql, unchecked
 from tests.services.mapped.with_sqlalchemy import engine_for
 from tests.services.test_mapping import reflected, together
 
@@ -85,7 +85,7 @@ def shop(url, key=None):
         f"CREATE TABLE lines (id {key}, parent integer NOT NULL REFERENCES orders)",
         *later,
     )
-    return Tables(url, orders=Rows(found["orders"]), lines=Rows(found["lines"]))
+    return unchecked(url, orders=Rows(found["orders"]), lines=Rows(found["lines"]))
 
 
 def results(tables, *calls, text=ORDERS):
@@ -136,7 +136,7 @@ def test_a_sequence_that_is_behind_overwrites_no_row(postgresql):
 def one_table(url, column):
     table = sa.Table("orders", sa.MetaData(), column, sa.Column("first", sa.Integer))
     table.metadata.create_all(engine_for(url))
-    return Tables(url, orders=Rows(table))
+    return unchecked(url, orders=Rows(table))
 
 
 WITHOUT_LINES = ORDERS.replace("Order(some line)", "Order(none)")

@@ -22,7 +22,8 @@ _EXAMPLES: Final = 100
 class Findings:
     """What an audit has found. `unreadable` says why it has no verdicts, if it has none.
 
-    `paused` is the state of nodes that is unknown only because a pause keeps it.
+    `paused` is the state of nodes that is unknown only because a pause keeps it. `unrecorded` says
+    why a pass could not be stored for a first start.
     """
 
     model: Model
@@ -33,13 +34,23 @@ class Findings:
     verdicts: dict[str, Verdict] = field(default_factory=dict)
     unreadable: str | None = None
     paused: set[Symbol] = field(default_factory=set)
+    unrecorded: str | None = None
+
+    @property
+    def cover_rows(self) -> bool:
+        """Whether all that the spec claims is proved from these rows, even if that is nothing."""
+        return _status(self, {one.status for one in _properties(self)})[0] in (
+            "holds",
+            "nothing checked",
+        )
 
 
 def audit_document(path: str, findings: Findings, seconds: float) -> Audit:
     """Return the document."""
-    judged = (one for one in findings.model.properties if one.name in findings.verdicts)
-    properties = [_property(one, findings) for one in judged]
+    properties = _properties(findings)
     status, reason = _status(findings, {one.status for one in properties})
+    if findings.unrecorded is not None:
+        reason = f"{reason or 'the safety proof applies from these rows'}. {findings.unrecorded}"
     return Audit(
         **common.header(path, findings.model.name, status),
         proof=findings.proof,
@@ -49,6 +60,11 @@ def audit_document(path: str, findings: Findings, seconds: float) -> Audit:
         conditions=findings.conditions,
         seconds=round(seconds, 3),
     )
+
+
+def _properties(findings: Findings) -> list[AuditedProperty]:
+    judged = (one for one in findings.model.properties if one.name in findings.verdicts)
+    return [_property(one, findings) for one in judged]
 
 
 def _status(findings: Findings, statuses: set[str]) -> tuple[str, str | None]:

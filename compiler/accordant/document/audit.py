@@ -44,7 +44,7 @@ class Audit(Document, frozen=True, kw_only=True, tag="audit"):
 
     - `proof` is the status of the spec's safety proof, as `verify` names it.
     - `rows` has the number of rows that were read, for each service or group.
-    - `reason` says why the status is `unknown` or `nothing checked`.
+    - `reason` says why the status is `unknown` or `nothing checked`, or why a pass is not stored.
     - `conditions` lists what a pass assumes, beyond the assumptions of the proof.
     """
 

@@ -5,15 +5,15 @@ from __future__ import annotations
 import asyncio
 import math
 import os
-from collections.abc import Awaitable, Callable, Iterable
+from collections.abc import Awaitable, Callable
 from contextlib import AbstractAsyncContextManager, AbstractContextManager, nullcontext, suppress
 from time import monotonic
 from typing import Any, Final, Self, TypeVar, cast, overload
 
 from accordant_runtime import threads
 from accordant_runtime.contract import Message
+from accordant_runtime.embedding import open_transactions
 from accordant_runtime.embedding.endpoint import TIMEOUT, Endpoint, Outputs
-from accordant_runtime.embedding.open_transactions import OpenTransactions
 from accordant_runtime.host.application import HostError, RequestError
 from accordant_runtime.host.bridge import Where
 
@@ -44,13 +44,18 @@ def wait(future: threads.Future[T], loop: asyncio.AbstractEventLoop, timeout: fl
 class Blocking:
     """The methods of an `Endpoint`, for any thread but that of its event loop."""
 
-    def __init__(self, endpoint: Endpoint, places: Iterable[object] = ()) -> None:
+    def __init__(self, endpoint: Endpoint, *, has_services: bool = False) -> None:
         self.id, self.module = endpoint.id, endpoint.module
-        self._transactions = OpenTransactions(places)
         self._endpoint = endpoint
+        self._has_services = has_services
+        if has_services:
+            open_transactions.watch()
 
-    def request(self, request: Message, *, timeout: float | None = TIMEOUT) -> bool:
+    def request(
+        self, request: Message, *, timeout: float | None = TIMEOUT, independent: bool = False
+    ) -> bool:
         """Make a request, and return whether a handler took it; see `Client.request`."""
+        self._refuse_in_transaction(independent)
         with self._using(timeout) as left:
             return self._run(lambda: self._endpoint.request(request, timeout=left), left)
 
@@ -64,6 +69,7 @@ class Blocking:
         timeout: float | None = TIMEOUT,
         wait_if_ignored: bool = False,
         queue: bool = False,
+        independent: bool = False,
     ) -> T: ...
 
     @overload
@@ -76,6 +82,7 @@ class Blocking:
         timeout: float | None = TIMEOUT,
         wait_if_ignored: bool = False,
         queue: bool = False,
+        independent: bool = False,
     ) -> Any: ...
 
     def call(
@@ -87,9 +94,14 @@ class Blocking:
         timeout: float | None = TIMEOUT,
         wait_if_ignored: bool = False,
         queue: bool = False,
+        independent: bool = False,
     ) -> Any:
-        """Make a request, and return the output that answers it; see `Client.call`."""
-        self._transactions.warn()
+        """Make a request, and return the output that answers it; see `Client.call`.
+
+        Inside a transaction of Django or SQLAlchemy, a node with services raises `RequestError`.
+        With `independent`, it makes the request, whose effects no rollback undoes.
+        """
+        self._refuse_in_transaction(independent)
         try:
             with self._using(timeout) as left:
                 return self._run(
@@ -107,6 +119,14 @@ class Blocking:
             if queue:  # there, `RequestError` promises that the request has not run
                 raise HostError(f"{error}; the request may have run") from None
             raise
+
+    def _refuse_in_transaction(self, independent: bool) -> None:
+        if self._has_services and not independent and open_transactions.is_in_transaction():
+            raise RequestError(
+                f"{self.id} cannot join your open transaction, so nothing was sent. Use `submit` "
+                "or `operations`, call it after the commit, or pass independent=True if its "
+                "effects may outlast a rollback"
+            )
 
     def outputs(
         self, *kinds: type, timeout: float | None = None, **options: Any

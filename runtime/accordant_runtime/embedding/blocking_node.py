@@ -134,7 +134,7 @@ class BlockingNode(Blocking):
         self, node: LocalNode, timeout: float | None = None, *, lasts: bool = True
     ) -> None:
         """A node that `lasts` is not closed at the end of a block, so it may meet a fork."""
-        super().__init__(node, node.host.options.services.values())
+        super().__init__(node, has_services=bool(node.host.options.services))
         if node.loop is not None:
             raise HostError(f"{node.id} was started already; call `start` again")
         self._lasts = lasts

@@ -340,7 +340,7 @@ class EmbeddedNode(LocalNode):
     @property
     def blocking(self) -> Blocking:
         """The same methods for other threads."""
-        return Blocking(self)
+        return Blocking(self, has_services=bool(self.host.options.services))
 
     @property
     def backlog(self) -> int:

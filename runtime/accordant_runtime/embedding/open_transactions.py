@@ -1,66 +1,88 @@
-"""Notices a thread that waits for a node while it has a transaction on the node's mapped tables.
+"""Notices a thread that is inside a transaction of Django or SQLAlchemy.
 
-The node has a connection of its own. So it waits for that transaction's locks, does not see its
-rows, and keeps what it has written when the transaction rolls back.
+A node has connections of its own. So it waits for that transaction's locks, does not see its rows,
+and keeps what it has written when the transaction rolls back.
+
+A session of SQLAlchemy begins by itself at any read, even at that of an attribute after a commit.
+Such a transaction counts only once it has something to write.
 """
 
 from __future__ import annotations
 
 import sys
-import threading
-import warnings
-from collections.abc import Iterable
+from contextvars import ContextVar
+from functools import cache
+from importlib import import_module
 from typing import Any, Final
-from weakref import WeakSet
+from weakref import WeakSet, ref
 
-from accordant_runtime.services.mapping.declared import Tables
-
-_ADVICE: Final = (
-    "a node is called inside the application's transaction, which it can neither see nor roll back "
-    "with. Make the operation `public`, and call it with `accordant_runtime.operations`; or call "
-    "the node after the commit"
-)
+_used: Final = ContextVar[tuple[ref[Any], ...]]("accordant.transactions", default=())
+"""The sessions and connections that were used here. A pool's thread serves many contexts."""
+_reading: Final = WeakSet[Any]()
+"""The connections of sessions, until they send more than queries."""
 
 
-class _Begun(threading.local):
-    """The connections of SQLAlchemy on which a thread has begun a transaction."""
-
-    def __init__(self) -> None:
-        self.connections = WeakSet[Any]()
-
-
-_begun: Final = _Begun()
+def watch() -> None:
+    """Note from now on which transactions begin in SQLAlchemy, if the program uses that."""
+    if "sqlalchemy" in sys.modules:
+        _listen()
 
 
-def _note(connection: object) -> None:
-    _begun.connections.add(connection)
+def is_in_transaction() -> bool:
+    """Whether this thread has a transaction that may still write or roll back."""
+    watch()
+    used = filter(None, (reference() for reference in _used.get()))
+    return _has_atomic_block() or any(map(_may_write, used))
 
 
-class OpenTransactions:
-    """Those on the databases of the `Tables` among some `places` of services."""
+def _has_atomic_block() -> bool:
+    """The block around a `TestCase` does not count, as for Django's `durable`."""
+    db = sys.modules.get("django.db")
+    if db is None or not sys.modules["django.conf"].settings.configured:
+        return False
+    for one in db.connections.all(initialized_only=True):
+        if one.atomic_blocks:
+            if not one.atomic_blocks[-1]._from_testcase:
+                return True
+        elif one.connection is not None and not one.autocommit:
+            return True
+    return False
 
-    def __init__(self, places: Iterable[object]) -> None:
-        self._engines: list[Any] = []
-        self._of_django: list[tuple[object, object]] = []
-        for tables in (one for one in places if isinstance(one, Tables)):
-            models = (getattr(rows, "model", None) for rows in tables.variables.values())
-            self._of_django += [(tables.database, one) for one in models if hasattr(one, "_meta")]
-            engine: Any = getattr(tables.database, "engine", None)
-            if hasattr(engine, "dispatch"):
-                self._engines.append(engine)
-                if not sys.modules["sqlalchemy"].event.contains(engine, "begin", _note):
-                    sys.modules["sqlalchemy"].event.listen(engine, "begin", _note)
 
-    def warn(self) -> None:
-        """Warn the caller of our caller, if this thread has one."""
-        ours = (one for one in _begun.connections if one.engine in self._engines)
-        if any(one.in_transaction() for one in ours) or self._has_atomic_block():
-            warnings.warn(_ADVICE, RuntimeWarning, stacklevel=3)
+def _may_write(source: Any) -> bool:
+    transaction = source.get_transaction()
+    if transaction is None or not transaction.is_active:
+        return False
+    if not hasattr(source, "dirty"):  # a connection
+        return source not in _reading and not source._is_autocommit_isolation()
+    is_explicit = transaction.origin.name != "AUTOBEGIN"
+    return bool(is_explicit or source.new or source.dirty or source.deleted)
 
-    def _has_atomic_block(self) -> bool:
-        if not self._of_django:
-            return False
-        db = sys.modules["django.db"]
-        aliases = {alias or db.router.db_for_write(model) for alias, model in self._of_django}
-        used = db.connections.all(initialized_only=True)
-        return any(one.in_atomic_block and one.alias in aliases for one in used)
+
+def _note(source: Any, *_: object) -> None:
+    if ref(source) not in (used := _used.get()):
+        still_open = (one for one in used if (found := one()) and found.in_transaction())
+        _used.set((*still_open, ref(source)))
+
+
+def _note_statement(connection: Any, _cursor: object, statement: str, *_: object) -> None:
+    _note(connection)
+    if statement.lstrip()[:6].upper() != "SELECT":
+        _reading.discard(connection)
+
+
+def _note_reading(session: Any, transaction: Any, connection: Any) -> None:
+    _note(session)
+    if not transaction.nested and session.bind is not connection:
+        _reading.add(connection)
+
+
+@cache
+def _listen() -> None:
+    sql = import_module("sqlalchemy")
+    session = import_module("sqlalchemy.orm").Session
+    sql.event.listen(sql.Engine, "begin", _note)
+    sql.event.listen(sql.Engine, "before_cursor_execute", _note_statement)
+    sql.event.listen(session, "after_transaction_create", _note)
+    sql.event.listen(session, "after_attach", _note)
+    sql.event.listen(session, "after_begin", _note_reading)

@@ -11,11 +11,11 @@ from pathlib import Path
 from uuid import uuid4
 
 import django
-from accordant_runtime import Converted, Rows, Tables, operations
+from accordant_runtime import Converted, Rows, operations
 from django.core.management import call_command
 from django.db import OperationalError, connection, transaction
 
-from tests.services.mapped.support import service_in
+from tests.services.mapped.support import service_in, unchecked
 
 django.setup()
 
@@ -25,22 +25,29 @@ from oauth2_provider.models import AccessToken, Application, RefreshToken  # noq
 
 ROUNDS = 40
 
-BOOKS = Tables(
-    kinds=Rows(Account, value="type"),
+BOOKS = unchecked(
+    kinds=Rows(
+        Account, value="type", accept=["save", "delete", "update_full_account_codes_trigger"]
+    ),
     transactions=Rows(Transaction),
     legs=Rows(
-        Leg, value={"credit": Converted("credit", places=2), "debit": Converted("debit", places=2)}
+        Leg,
+        accept=["save"],
+        value={"credit": Converted("credit", places=2), "debit": Converted("debit", places=2)},
     ),
 )
 SECRET = {"secret_token": "token", "secret_checksum": "token_checksum"}
-TOKENS = Tables(
+FILLED = ["token_checksum.pre_save", "resource.pre_save"]
+TOKENS = unchecked(
     accesses=Rows(
         AccessToken,
+        accept=FILLED,
         value=SECRET
         | {"source": "source_refresh_token", "expires": Converted("expires", truncate=True)},
     ),
     refreshes=Rows(
         RefreshToken,
+        accept=FILLED,
         value=SECRET
         | {
             "family": "token_family",

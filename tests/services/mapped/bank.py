@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 import sqlalchemy as sa
-from accordant_runtime import Rows, Tables, operations
+from accordant_runtime import Rows, operations
 from sqlalchemy.orm import DeclarativeBase, Mapped, mapped_column, relationship
 
-from tests.services.mapped.support import module_file, service_in
+from tests.services.mapped.support import module_file, service_in, unchecked
 
 
 class Base(DeclarativeBase):
@@ -54,7 +54,7 @@ ROWS = {
     "entries": Rows(Entry),
     "legs": Rows(Leg),
 }
-TABLES = Tables(**ROWS)
+TABLES = unchecked(**ROWS)
 FILLING = (
     "INSERT INTO wallet VALUES ('ann', 10), ('bob', 5), ('cat', 0)",
     "INSERT INTO entry VALUES ('ann', 'e0', 10)",

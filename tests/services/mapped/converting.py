@@ -6,13 +6,13 @@ import asyncio
 
 import django
 import pytest
-from accordant_runtime import Rows, ServiceError, Tables
+from accordant_runtime import Rows, ServiceError
 from accordant_runtime.services.connection import CallRefused
 from django.conf import settings
 from django.db import connection, models
 from django.db.models.functions import Concat, Upper
 
-from tests.services.mapped.support import django_database, opened, service_in, sql
+from tests.services.mapped.support import django_database, opened, service_in, sql, unchecked
 
 
 class Marked(models.TextField):
@@ -42,7 +42,7 @@ def check(file, url):
             ordering = ("-name",)
 
     async def main():
-        tables = Tables(kept=Rows(Item), stock=Rows(Item))
+        tables = unchecked(kept=Rows(Item), stock=Rows(Item))
         async with opened(service_in(file), tables) as store:
             assert await store.call("get", ("old",)) == "y"
             await store.call("put", ("a", "x"))
@@ -52,7 +52,7 @@ def check(file, url):
             with pytest.raises(CallRefused, match=r"kept\.kept does not keep"):
                 await store.call("put", ("a", "X"))
         with pytest.raises(ServiceError, match=r"kept\.name: .* another column as the key"):
-            async with opened(service_in(file), Tables(stock=Rows(Item, key="name"))):
+            async with opened(service_in(file), unchecked(stock=Rows(Item, key="name"))):
                 pass
 
     columns = '"the id" text PRIMARY KEY, kept text, "in %s" int, name text UNIQUE, code text'

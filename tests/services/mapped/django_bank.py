@@ -6,13 +6,13 @@ import unittest
 
 import django
 import pytest
-from accordant_runtime import CallRefused, Rows, Tables, operations, start
+from accordant_runtime import CallRefused, Rows, operations
 from django.conf import settings
 from django.db import connection, models, transaction
 from django.test import TestCase, TransactionTestCase
 from django.test.utils import setup_databases, teardown_databases
 
-from tests.services.mapped.support import built, django_database, module_file, service_in
+from tests.services.mapped.support import django_database, module_file, service_in, unchecked
 
 
 def bank_models():
@@ -34,27 +34,12 @@ def bank_models():
 
 
 def bank_tables(wallet, done, closed, entry):
-    return Tables(
+    return unchecked(
         balance=Rows(wallet, key="name"),
         done=Rows(done, key="ref"),
         closed=Rows(closed, key="name"),
         entries=Rows(entry, key=("account", "ref")),
     )
-
-
-NODE = """\
-protocol Front
-opaque Account
-request Look(account: Account)
-output Seen(account: Account, n: int)
-service Store:
-    balance: map Account to int
-    operation look(account: Account): int = balance[account]
-role Web:
-    async on request Look(account) by account:
-        let n = await Store.look(account)
-        output Seen(account, n)
-"""
 
 
 def main(url):
@@ -114,15 +99,6 @@ def main(url):
             transaction.set_autocommit(True)
             assert balances()["bob"] == 10
 
-        def test_a_call_to_a_node_warns_inside_a_transaction(self):
-            front = service_in(built(NODE)).module
-            tables = Tables(balance=Rows(every[0], key="name"))
-            with start(front, role="Web", services={"Store": tables}) as node:
-                database["OPTIONS"].pop("transaction_mode", None)
-                connection.close()
-                with transaction.atomic(), self.assertWarnsRegex(RuntimeWarning, "operations"):
-                    node.call(front.Look("ann"), front.Seen, timeout=30)
-
     made = setup_databases(verbosity=0, interactive=False)
     with connection.schema_editor() as editor:
         for model in every:
@@ -130,4 +106,4 @@ def main(url):
     suite = unittest.TestSuite(map(unittest.TestLoader().loadTestsFromTestCase, (Inside, Outside)))
     result = unittest.TextTestRunner().run(suite)
     teardown_databases(made, verbosity=0)
-    assert (result.wasSuccessful(), result.testsRun) == (True, 7)
+    assert (result.wasSuccessful(), result.testsRun) == (True, 6)

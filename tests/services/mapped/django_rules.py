@@ -9,14 +9,14 @@ from types import ModuleType
 
 import django
 import pytest
-from accordant_runtime import Rows, ServiceError, Tables
+from accordant_runtime import Rows, ServiceError
 from accordant_runtime.payloads import pack
 from accordant_runtime.services.connection import CallRefused
 from django.conf import settings
 from django.db import connection, models
 from django.db.backends.postgresql import base
 
-from tests.services.mapped.support import django_database, opened, service_in, sql
+from tests.services.mapped.support import django_database, opened, service_in, sql, unchecked
 
 NOON = datetime.datetime.fromisoformat("2027-07-01 12:00")
 
@@ -52,20 +52,20 @@ def in_sqlite(values, shop, url):
     condition = "condition" if django.VERSION >= (5, 1) else "check"
     digits = models.CheckConstraint(name="digits", **{condition: models.Q(kept__regex="^[0-9]+$")})
     room = model("Room", options={"constraints": [digits]}, kept=models.TextField())
-    assert run(values, Tables(kept=Rows(room)), ("put", "a", "7"), ("get", "a")) == [None, "7"]
+    assert run(values, unchecked(kept=Rows(room)), ("put", "a", "7"), ("get", "a")) == [None, "7"]
     with pytest.raises(CallRefused, match="digits"):
-        run(values, Tables(kept=Rows(room)), ("put", "a", "x"))
+        run(values, unchecked(kept=Rows(room)), ("put", "a", "x"))
 
     local = model("Local", stock=models.DateTimeField())
     with pytest.raises(ServiceError, match=r"local\.stock: .* local times there \(Asia/Tokyo\)"):
-        run(shop, Tables(stock=Rows(local)))
+        run(shop, unchecked(stock=Rows(local)))
 
     cafe = model("Cafe", model("Place"))
     guarded = model("Guarded")
     model("Guard", to=models.ForeignKey(guarded, models.PROTECT, db_constraint=False))
     for rows, reason in (Rows(cafe), "Cafe inherits from Place"), (Rows(guarded), "rows of Guard"):
         with pytest.raises(ServiceError, match=f"`leave` removes from `open`, but .*{reason}"):
-            run(shop, Tables(open=rows))
+            run(shop, unchecked(open=rows))
 
     from django.contrib.contenttypes.fields import GenericRelation
 
@@ -77,7 +77,7 @@ def in_sqlite(values, shop, url):
             proxy = True
 
     with pytest.raises(ServiceError, match=r"`leave` removes from `open`, but .*rows of Room"):
-        run(shop, Tables(open=Rows(Tagged)))
+        run(shop, unchecked(open=Rows(Tagged)))
 
     class Status(models.TextChoices):
         QUEUED = "q", "Waiting"
@@ -93,14 +93,14 @@ def in_sqlite(values, shop, url):
         return model(name, status=status, due=models.BigIntegerField(), changed=changed, save=None)
 
     with pytest.raises(ServiceError, match="say which of its values stands for each member"):
-        run(shop, Tables(tasks=Rows(jobs("Swapped", Misleading))))
+        run(shop, unchecked(tasks=Rows(jobs("Swapped", Misleading))))
     job = jobs("Job", Status)
-    log = []
     job.objects.bulk_create([job(id="a", status="q", due=0)])
     job.objects.update(changed=NOON.replace(year=2001))
-    assert run(shop, Tables(tasks=Rows(job)), ("take",), log=log) == ["a"]
+    with pytest.raises(ServiceError, match=r"accept=\['save'\]"):
+        run(shop, unchecked(tasks=Rows(job)))
+    assert run(shop, unchecked(tasks=Rows(job, accept=["save"])), ("take",)) == ["a"]
     assert (job.objects.get().status, job.objects.get().changed.year > 2001) == ("d", True)
-    assert [one["code"] for one in log if "code" in one] == [["save"]]
 
 
 def without_default_database(shop, url):
@@ -117,7 +117,7 @@ def without_default_database(shop, url):
             app_label = "mapped"
             db_table = "items"
 
-    assert run(shop, Tables("other", stock=Rows(Item)), ("add", "a", 1)) == [1]
+    assert run(shop, unchecked("other", stock=Rows(Item)), ("add", "a", 1)) == [1]
     assert sql(url, "SELECT * FROM items") == [("a", 1, "web")]
 
 
@@ -144,7 +144,7 @@ def in_postgresql(values, url):
         rows = model(f"With{field.__name__}", kept=field())
         rows.objects.create(id="old", kept=value)
         calls = ("get", "old"), ("has", pack(value)), ("put", "new", pack(value))
-        assert run(values, Tables(kept=Rows(rows)), *calls) == [pack(value), True, None]
+        assert run(values, unchecked(kept=Rows(rows)), *calls) == [pack(value), True, None]
         assert rows.objects.get(id="new").kept == value
         sql(url, f"DROP TABLE {rows._meta.db_table}")
 
@@ -152,7 +152,7 @@ def in_postgresql(values, url):
     times.objects.create(id="a", kept=NOON)
     sql(url, *(f"DROP TABLE {name} CASCADE" for (name,) in sql(url, OWN_TABLES)))
     moment = NOON.replace(hour=10, tzinfo=datetime.UTC).timestamp() * 1000
-    assert run(values, Tables(price=Rows(times, value="kept")), ("cost", "a")) == [moment]
+    assert run(values, unchecked(price=Rows(times, value="kept")), ("cost", "a")) == [moment]
 
 
 OWN_TABLES = "SELECT quote_ident(tablename) FROM pg_tables WHERE tablename LIKE 'values%'"

@@ -7,11 +7,11 @@ from random import Random
 from unittest import mock
 
 import sqlalchemy as sa
-from accordant_runtime import Converted, Rows, Tables
+from accordant_runtime import Converted, Rows
 from accordant_runtime.services.mapping import queries
 from accordant_runtime.services.mapping.sums import Selection
 
-from tests.services.mapped.support import django_database, opened, service_in
+from tests.services.mapped.support import django_database, opened, service_in, unchecked
 from tests.services.mapped.with_sqlalchemy import engine_for
 
 _OWN = "for e in legs where legs[e].account = a"
@@ -98,7 +98,7 @@ role Front:
 def _mapping(database, leg, bin_, **options):
     money = {name: Converted(name, places=2) for name in ("credit", "debit")}
     kind = Converted("kind", members={"In": "in", "Out": "out"})
-    return Tables(
+    return unchecked(
         database,
         legs=Rows(leg, value={"kind": kind, **money, **options}),
         bins=Rows(bin_, key=("account", "number")),

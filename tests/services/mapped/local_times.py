@@ -8,12 +8,12 @@ import time
 
 import django
 import pytest
-from accordant_runtime import Rows, ServiceError, Tables
+from accordant_runtime import Rows, ServiceError
 from django.conf import settings
 from django.db import connections, models
 from django.db.backends.signals import connection_created
 
-from tests.services.mapped.support import django_database, opened, service_in, sql
+from tests.services.mapped.support import django_database, opened, service_in, sql, unchecked
 
 
 class Slug(models.TextField):
@@ -63,14 +63,14 @@ def check(file, url):
             await connection.call("restock", ("lamp", "d1", 1))
 
     for tables, message in (
-        (Tables("shops", deliveries=Rows(Delivery)), "aliases in DATABASES: default, shop"),
-        (Tables(deliveries=Rows(Delivery)), "must be in PostgreSQL or SQLite"),
-        (Tables("shop", deliveries=Rows(Named)), "needs a value for shop_named.slug"),
-        (Tables("shop", deliveries=Rows(Secret)), "shop_secret.id: .* converts values in SQL"),
+        (unchecked("shops", deliveries=Rows(Delivery)), "aliases in DATABASES: default, shop"),
+        (unchecked(deliveries=Rows(Delivery)), "must be in PostgreSQL or SQLite"),
+        (unchecked("shop", deliveries=Rows(Named)), "needs a value for shop_named.slug"),
+        (unchecked("shop", deliveries=Rows(Secret)), "shop_secret.id: .* converts values in SQL"),
     ):
         with pytest.raises(ServiceError, match=message):
             asyncio.run(restock(tables))
-    asyncio.run(restock(Tables("shop", deliveries=Rows(Delivery))))
+    asyncio.run(restock(unchecked("shop", deliveries=Rows(Delivery))))
     age = "SELECT abs(extract(epoch FROM now() - created)) < 4 * 3600 FROM shop_delivery"
     assert sql(url, age) == [(True,)], "Tokyo's time was taken for the server's"
 
@@ -79,4 +79,4 @@ def check(file, url):
 
     connection_created.connect(use_tenant)
     with pytest.raises(ServiceError, match="no table shop_delivery in the schema tenant"):
-        asyncio.run(restock(Tables("shop", deliveries=Rows(Delivery))))
+        asyncio.run(restock(unchecked("shop", deliveries=Rows(Delivery))))

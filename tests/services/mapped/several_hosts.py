@@ -2,10 +2,10 @@
 
 from pathlib import Path
 
-from accordant_runtime import Rows, ServiceError, Tables, start
+from accordant_runtime import Rows, ServiceError, start
 from accordant_runtime.load import load
 
-from tests.services.mapped.support import django_database
+from tests.services.mapped.support import django_database, unchecked
 
 
 def open_mapped(library, file, folder, url, *ports):
@@ -36,7 +36,7 @@ def _with_django(database):
             app_label = "shop"
             db_table = "names"
 
-    return Tables(names=Rows(Name))
+    return unchecked(names=Rows(Name))
 
 
 def _with_sqlalchemy(database):
@@ -44,4 +44,4 @@ def _with_sqlalchemy(database):
 
     url = "postgresql+psycopg://{USER}:{PASSWORD}@/{NAME}?host={HOST}&port={PORT}"
     table = sa.Table("names", sa.MetaData(), sa.Column("id", sa.Text, primary_key=True))
-    return Tables(sa.create_engine(url.format(**database)), names=Rows(table))
+    return unchecked(sa.create_engine(url.format(**database)), names=Rows(table))

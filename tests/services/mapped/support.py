@@ -14,6 +14,7 @@ from pathlib import Path
 
 import psycopg
 import structlog
+from accordant_runtime import Tables
 from accordant_runtime.load import load
 from accordant_runtime.membership import make_cluster
 from accordant_runtime.services.connection import Caller
@@ -124,3 +125,8 @@ def in_own_process(function, *arguments):
     )
     assert done.returncode == 0, done.stderr
     return done.stdout
+
+
+def unchecked(*database, **variables):
+    """Return `Tables` for a test of something else, which fills its tables as it likes."""
+    return Tables(*database, **variables).waive("audit", "guard", "models")

@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
+from functools import partial
+
 import django
-from accordant_runtime import Converted, Rows, Tables
+from accordant_runtime import Converted, Rows
 from django.conf import settings
 from django.db import connection, models
 from django.db.models import signals
 
-from tests.services.mapped.support import django_database
+from tests.services.mapped.support import django_database, unchecked
 
 
 class Hiding(models.Manager):
@@ -88,14 +90,15 @@ def warehouse(url):
     connection.close()
     for signal in signals.pre_init, signals.pre_save, signals.pre_delete:
         signal.connect(_refuse_signal)
-    return Tables(
-        stock=Rows(Product, key=Product.sku, value=Product.in_stock),
-        limit=Rows(Product, key="sku"),
-        price=Rows(Product, key="sku", value=Converted("price", places=2)),
-        note=Rows(Product, key="sku"),
-        bins=Rows(Bin, key=(Bin.site, "sku"), value="quantity"),
-        routes=Rows(Bin, key=("site_id", "sku"), value="is_routed"),
-        tags=Rows(Tag, key=("sku", "text")),
-        tasks=Rows(Job, value={"owner": "worker"}),
-        tries=Rows(Job),
+    rows = partial(Rows, accept=["pre_save", "pre_delete"])
+    return unchecked(
+        stock=rows(Product, key=Product.sku, value=Product.in_stock),
+        limit=rows(Product, key="sku"),
+        price=rows(Product, key="sku", value=Converted("price", places=2)),
+        note=rows(Product, key="sku"),
+        bins=rows(Bin, key=(Bin.site, "sku"), value="quantity"),
+        routes=rows(Bin, key=("site_id", "sku"), value="is_routed"),
+        tags=rows(Tag, key=("sku", "text")),
+        tasks=rows(Job, value={"owner": "worker"}),
+        tries=rows(Job),
     )

@@ -8,8 +8,10 @@ from datetime import datetime
 from decimal import Decimal
 
 import sqlalchemy as sa
-from accordant_runtime import Converted, Rows, Tables
+from accordant_runtime import Converted, Rows
 from sqlalchemy.orm import DeclarativeBase, Mapped, mapped_column
+
+from tests.services.mapped.support import unchecked
 
 
 class Base(DeclarativeBase):
@@ -73,7 +75,7 @@ def engine_for(url):
 def warehouse(url):
     engine = engine_for(url)
     Base.metadata.create_all(engine)
-    return Tables(
+    return unchecked(
         engine,
         stock=Rows(Product, key=Product.sku, value=Product.in_stock),
         limit=Rows(Product, key="sku"),
@@ -112,7 +114,7 @@ shipments = sa.Table(
 
 def stock_tables(url):
     """The deliveries are not mapped."""
-    return Tables(
+    return unchecked(
         url,
         stock=Rows(stock, value="quantity"),
         holds=Rows(holds),

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import time
 from collections.abc import Mapping
-from contextlib import suppress
+from contextlib import ExitStack, suppress
 from dataclasses import replace
 from pathlib import Path
 from types import ModuleType
@@ -34,7 +34,7 @@ from accordant.options.settings import AuditSettings, VerifySettings
 from accordant.pipeline.audit.service_rows import ServiceRows
 from accordant.pipeline.audit.start_state import conditions, start_of, surviving
 from accordant.pipeline.calls import Call, Extras
-from accordant.pipeline.files.modules import module_of
+from accordant.pipeline.files.modules import emitted
 from accordant.pipeline.proof.whole_invariant import whole_invariant
 
 
@@ -47,8 +47,8 @@ def audit(
     with suppress(RuntimeError):
         asyncio.get_running_loop()
         raise UsageError("the audit runs its own event loop; call it through `asyncio.to_thread`")
-    with budget(settings.timeout):
-        one, module = _spec_and_module(source)
+    with budget(settings.timeout), ExitStack() as files:
+        one, module = _spec_and_module(source, files)
         call.begin(one.model.name)
         places = _places(module, named)
         constants = _constants(module, settings)
@@ -95,6 +95,11 @@ def _evaluate(
         for name, found in clauses.items():
             clauses[name] = [_confirmed(verdict, rows, again) for verdict in found]
     findings.verdicts = {name: worst(found) for name, found in clauses.items()}
+    for label, record in rows.record_audits.items() if findings.cover_rows else ():
+        try:
+            record()
+        except ServiceError as error:
+            findings.unrecorded = without_passwords(f"{label} cannot start yet, since {error}")
 
 
 def _spans_snapshots(rows: ServiceRows, verdict: Verdict) -> bool:
@@ -125,10 +130,11 @@ def _confirmed(verdict: Verdict, first: ServiceRows, second: ServiceRows) -> Ver
     return replace(verdict, status="unknown", reason=reason, offences=())
 
 
-def _spec_and_module(source: Path | ModuleType) -> tuple[Compiled, Module]:
+def _spec_and_module(source: Path | ModuleType, files: ExitStack) -> tuple[Compiled, Module]:
+    """A mapping reads the module's source, so `files` keeps that."""
     if isinstance(source, Path) and source.suffix != ".py":
         one = compile_within(source, None)
-        return one, module_of(one.protocol)
+        return one, load(files.enter_context(emitted(one.protocol)))
     try:
         module = load(source, prefer_imported=True)
     except LoadError as error:

@@ -36,7 +36,9 @@ class ServiceRows:
 
     `counts` has the number of rows by label, and `recorded` the services whose outputs were read.
     `constants` are those that the places have recorded, if any, and `assumptions` those of their
-    readers. Raises `ServiceError`, `Unknown`, `UsageError` and `OutOfTime`.
+    readers. `record_audits` store a pass for the services whose first start waits for one.
+
+    Raises `ServiceError`, `Unknown`, `UsageError` and `OutOfTime`.
     """
 
     def __init__(
@@ -53,6 +55,7 @@ class ServiceRows:
         self.counts: dict[str, int] = {}
         self.assumptions: list[str] = []
         self.recorded: set[str] = set()
+        self.record_audits: dict[str, Callable[[], None]] = {}
         self.constants: Constants | None = None
         for done, (label, place) in enumerate(given.items()):
             advance(done, len(given), f"reading {label}")
@@ -68,6 +71,8 @@ class ServiceRows:
         if reading.problems:
             raise UsageError(f"{service.label}: {reading.problems[0]}")
         self.assumptions += reading.assumptions
+        if reading.record_audit is not None:
+            self.record_audits[service.label] = reading.record_audit
         if service.is_bucket and not places.is_adapter(place):
             rows = with_keys(service, rows_of(service.module, code))
             code = Declaration(service.module, service.label, code.cluster).code(rows)

@@ -38,6 +38,7 @@ from accordant_runtime.services.mapping.models import Field
 from accordant_runtime.services.mapping.transaction import MappedTransaction
 from accordant_runtime.services.sql.tables import Keys
 from accordant_runtime.services.sql.transaction import Violation
+from accordant_runtime.types import OpaqueShape
 
 
 class _Difference(NamedTuple):
@@ -256,7 +257,10 @@ def _is_initial(variable: Variable, row: Row | None, write: Write | None) -> boo
 
 def _holds(column: Column, wire: Wire, value: Any) -> bool:
     with suppress(Unfit):  # an operation may overwrite what it could not read
-        return bool(column.decode(wire) == value)
+        found = column.decode(wire)
+        # Python finds 1, 1.0 and True equal, also inside tuples. A JSON column keeps them apart.
+        is_opaque = isinstance(column.shape, OpaqueShape)
+        return bool(found == value and not (is_opaque and repr(found) != repr(value)))
     return False
 
 

@@ -10,8 +10,9 @@ a database. These things differ:
 - A column chooses the spelling of a decimal or a time, so a register of spellings could not tell
   the code how a row will be read. All compared values get a canonical spelling instead.
 - Other code writes without leaving a mark, so an idle node cannot skip its calls (watching.py).
-- A migration may take a table or a column away, and bring it back. So when a statement cannot run,
-  the mapping is checked again. Until it fits, the service is `OutOfOrder`, and the node runs on.
+- A migration may take a table or a column away, and bring it back. It may also add a trigger or a
+  policy. So when a statement cannot run, or the tables' fingerprint has changed, the mapping is
+  checked again. Until it fits, the service is `OutOfOrder`, and the node runs on.
 
 A service that offers operations to other code takes locks in place of SERIALIZABLE (locking/).
 """
@@ -43,10 +44,10 @@ from accordant_runtime.services.identity import with_way_back
 from accordant_runtime.services.indexing.index_rows import IndexRows
 from accordant_runtime.services.indexing.indexes import Indexes, Searcher
 from accordant_runtime.services.lazy_variables import Loader
-from accordant_runtime.services.mapping import null_keys, own_models, tenants, upgrades
+from accordant_runtime.services.mapping import first_start, null_keys, own_models, tenants, upgrades
 from accordant_runtime.services.mapping.changes import RowChanges
 from accordant_runtime.services.mapping.contention import Contention
-from accordant_runtime.services.mapping.declared import Tables, migrated_tables
+from accordant_runtime.services.mapping.declared import Tables, is_waived, migrated_tables
 from accordant_runtime.services.mapping.dialect import Dialect, reason_of
 from accordant_runtime.services.mapping.fitting import (
     Neighbour,
@@ -75,13 +76,14 @@ from accordant_runtime.services.sql.database import (
 )
 from accordant_runtime.services.sql.migration import has_migration
 from accordant_runtime.services.sql.outcomes import Draft
-from accordant_runtime.services.sql.tables import Table, table_name
+from accordant_runtime.services.sql.tables import Table, table_name, tables_of
 from accordant_runtime.services.sql.transaction import (
     Changes,
     Conflict,
     Database,
     Failure,
     Locked,
+    Result,
     Statement,
     Transaction,
     Violation,
@@ -197,6 +199,8 @@ class MappedTransactions(DatabaseConnection):
     """`_entries` has a `Table` for each mapped variable, which only describes its entries."""
 
     _FORMAT: ClassVar[int] = MAPPED_FORMAT
+    _fingerprint_query: Statement
+    _fingerprint: Result
 
     def __init__(
         self,
@@ -227,7 +231,7 @@ class MappedTransactions(DatabaseConnection):
         self._translators: dict[int, Translator] = {}
         self._changes: RowChanges | None = None
         self._contention = Contention()
-        self._migrated = migrated_tables(tables)
+        self._mapping = tables
         self._waits_from = 0.0
         self._has_waited = False
         super().__init__(declaration, database, caller, self._unindexed(declaration))
@@ -277,7 +281,7 @@ class MappedTransactions(DatabaseConnection):
         declaration = self._declaration
         try:
             if not self._is_fitted:
-                self._prepare(is_first_start=before is None)
+                self._prepare()
             mapped = tuple(sorted({*after.mapped_variables, *self._given}))
             after = msgspec.structs.replace(after, format=self._FORMAT, mapped=mapped)
             if before is not None:
@@ -327,15 +331,53 @@ class MappedTransactions(DatabaseConnection):
         if int(clock) - last_write < FULL_STOP * 1_000_000:
             raise Conflict("nodes of the newer version have just written")
 
-    def _to_create(self, added: list[str], identity: Identity) -> list[str]:
-        migrated = self._migrated.intersection(added)
-        own_models.check_migrated(self._database, self._declaration, identity, migrated)
-        return [name for name in added if name not in migrated]
+    def _stored_identity(self) -> str | None:
+        """A migration creates the service's own table empty, and a flush empties it."""
+        return super()._stored_identity() or None
 
-    def _prepare(self, *, is_first_start: bool) -> None:
+    def _to_create(self, added: list[str], identity: Identity) -> list[str]:
+        """A table that we created could stand in for a lost one, and no dump would have it."""
+        declaration, mapping = self._declaration, self._mapping
+        missing = self._lacking(added)
+        migrated = migrated_tables(mapping)
+        if migrated:
+            self._refuse_lacking(missing)
+        elif added and not is_waived(mapping, "models"):
+            raise ServiceError(
+                f"{declaration.name}: its own tables must be part of your schema. Beside your "
+                f'models, call `tables.add_models(MODULE, "{declaration.name}", APP_LABEL or '
+                "METADATA)`, and migrate. If the service has run here before, restore its tables"
+            )
+        existing = [name for name in added if name not in missing]
+        own_models.check_ids(self._database, declaration, identity, existing)
+        if self._own in added and not is_waived(mapping, "audit"):
+            first_start.check_audited(declaration, self._database, self._variables, existing)
+        return missing
+
+    def _check_tables(self, identity: Identity) -> None:
+        self._refuse_lacking(
+            self._lacking([one.name for one in tables_of(self._declaration, identity).values()])
+        )
+        super()._check_tables(identity)
+
+    def _lacking(self, tables: Sequence[str]) -> list[str]:
+        found = self._database.run([self._sql("exists", "", name) for name in tables])
+        return [name for name, exists in zip(tables, found, strict=True) if not exists]
+
+    def _refuse_lacking(self, tables: Sequence[str]) -> None:
+        if tables:
+            raise ServiceError(
+                f"{self._declaration.name}: the database has no table {tables[0]}. If it was "
+                "dropped, restore it with its rows; otherwise make and run your migrations"
+            )
+
+    def _prepare(self) -> None:
         declaration = self._declaration
         self._database.run([self._sql("give_way")])  # the checks lock one table after another
         variables = self._fit()
+        reached = {table for variable in variables.values() for table in variable.table.reached}
+        self._fingerprint_query = self._dialect.fingerprint(reached)
+        [self._fingerprint] = self._database.run([self._fingerprint_query])
         sets = getattr(declaration.code(), "_sets", None)
         apply_usage(variables, self._usage, sets.initial if sets else {})
         check_writes(variables)
@@ -349,10 +391,7 @@ class MappedTransactions(DatabaseConnection):
             check_forms(table, [column for one in searches for column in one.columns])
         for name in sorted({scan.variable for scan in self._usage.scans} & variables.keys()):
             if problem := null_keys.unintended(variables[name]):
-                if is_first_start:
-                    raise Misfit(problem)
-                # A row that other code has written must not keep a running system from restarting.
-                self._logger.warning("rows have no key", service=declaration.name, advice=problem)
+                raise Misfit(problem)
         self._entries = {name: Table(declaration, name, None) for name in variables}
         self._variables = variables
         self._is_fitted = True
@@ -379,6 +418,9 @@ class MappedTransactions(DatabaseConnection):
                 "its `on upgrade` cannot run on the application's tables; take that out of the "
                 "spec, and change those tables with the application's migrations"
             )
+        if not is_waived(self._mapping, "audit"):
+            added = self._variables.keys() - before.mapped_variables
+            first_start.check_added(declaration, (self._variables[name] for name in sorted(added)))
 
     def _admit(self, stored: str | None) -> Identity:
         """Locks and SERIALIZABLE do not protect against each other."""
@@ -393,13 +435,17 @@ class MappedTransactions(DatabaseConnection):
 
     def _table_locks(self) -> list[Statement]:
         names = ", ".join(dict.fromkeys(one.table.stored.sql for one in self._variables.values()))
-        return [*super()._table_locks(), self._sql("give_way"), self._sql("keep", names)]
+        locks = [*super()._table_locks(), self._sql("give_way"), self._sql("keep", names)]
+        return [*locks, self._fingerprint_query]
 
     def _transaction(self) -> Transaction:
         return MappedTransaction(self._database, self._variables)
 
     def _code(self, rows: Transaction, entries: IndexRows) -> tuple[Role, Searcher]:
         assert isinstance(rows, MappedTransaction)
+        for query, found in rows.opening:
+            if query is self._fingerprint_query:
+                self._check_fingerprint(found)
         tables = self._tables | self._entries
 
         def stored() -> Role:
@@ -458,6 +504,12 @@ class MappedTransactions(DatabaseConnection):
         self._has_waited = time.monotonic() >= self._waits_from
         writes = self._dialect.store(steps, waits=self._has_waited)
         return Draft(draft.value, [*writes, *draft.statements])
+
+    def _check_fingerprint(self, found: Result) -> None:
+        """Raise `Outdated` if a migration has changed the tables since they were fitted."""
+        if found != self._fingerprint:
+            self._is_fitted = False
+            raise Outdated("the definition of a mapped table keeps changing")
 
     def _note_lock(self, error: Violation) -> None:
         """Only a real wait counts, so the brief locks of other nodes never prolong impatience."""

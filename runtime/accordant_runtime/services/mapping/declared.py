@@ -2,15 +2,18 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+import sys
+from collections.abc import Callable, Collection, Mapping
 from dataclasses import KW_ONLY, dataclass
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, Literal, Self, TypeAlias, get_args
 
 if TYPE_CHECKING:
     from accordant_runtime.load import ModuleLike
 
 SCHEME: Final = "tables"
 """The URL `tables:MODULE:NAME` stands for the `Tables` of that name."""
+
+Rule: TypeAlias = Literal["audit", "guard", "models"]
 
 
 @dataclass(frozen=True)
@@ -48,6 +51,13 @@ class Rows:
     """
     skip_null_keys: bool = False
     """Rows with NULL in their key are meant to be no part of the variable."""
+    accept: Collection[str] = ()
+    """The names of the model's code that operations may skip, and of triggers that they may fire.
+
+    The error that asks for a name shows how to write it.
+    """
+    others_may: Collection[Literal["update", "delete"]] = ()
+    """What other code may do to these rows through the ORM. The spec must declare those writes."""
 
 
 class Tables:
@@ -61,15 +71,18 @@ class Tables:
         self.database = database
         self.variables = variables
         self._migrated: set[str] = set()
+        self._waived: set[Rule] = set()
+        self._committed: dict[object, Any] = {}  # see locking/restores.py
 
     def add_models(self, module: ModuleLike, service: str, owner: Any) -> None:
-        """Give the other variables of a service models, whose tables your migrations then create.
+        """Add the service's own tables to your schema, and guard the mapped columns from the ORM.
 
         `owner` is the label of a Django app, or SQLAlchemy's `MetaData`. Call it where your own
-        models are defined.
+        models are defined. Your migrations then create those tables.
         """
         from accordant_runtime.load import load
         from accordant_runtime.services.mapping.own_models import declare
+        from accordant_runtime.services.mapping.write_guard import protect
         from accordant_runtime.services.snapshots import Reading
 
         loaded: Any = load(module, prefer_imported=True)
@@ -79,8 +92,22 @@ class Tables:
         if not isinstance(owner, str) and not hasattr(owner, "create_all"):
             raise TypeError("give `add_models` the label of a Django app, or a `MetaData`")
         declaration = Reading(loaded, service).provisional
-        others = [name for name in declaration.variables if name not in self.variables]
-        self._migrated |= declare(declaration, others, owner)
+        self._migrated |= declare(declaration, self.variables, owner)
+        protect(declaration, self)
+
+    def waive(self, *rules: Rule) -> Self:
+        """Turn some safeguards off in this process, as for tests, and return this object.
+
+        With `"audit"`, the service begins with whatever rows there are, also after a restore that
+        precedes this call. With `"guard"`, the ORM may change and delete mapped rows. With
+        `"models"`, Accordant creates its own tables, outside your schema.
+        """
+        if not rules or not set(rules) <= set(get_args(Rule)):
+            raise ValueError(f"give `waive` some of {', '.join(map(repr, get_args(Rule)))}")
+        self._waived.update(rules)
+        if "audit" in rules:
+            self._committed.clear()
+        return self
 
     def __repr__(self) -> str:
         return f"Tables({', '.join(self.variables)})"  # the database's URL may have a password
@@ -89,6 +116,22 @@ class Tables:
 def migrated_tables(tables: Tables) -> set[str]:
     """Return the names of the service's own tables that have models."""
     return tables._migrated
+
+
+def is_waived(tables: Tables, rule: Rule) -> bool:
+    """Whether the user has turned a safeguard off."""
+    return rule in tables._waived
+
+
+def committed_calls(tables: Tables) -> dict[object, Any]:
+    """Return where `operations` remembers what it has committed."""
+    return tables._committed
+
+
+def is_of_django(model: object) -> bool:
+    """Whether a model is Django's."""
+    base = getattr(sys.modules.get("django.db.models"), "Model", None)
+    return base is not None and isinstance(model, type) and issubclass(model, base)
 
 
 def is_mapped(place: object) -> bool:

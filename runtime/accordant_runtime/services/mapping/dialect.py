@@ -230,6 +230,9 @@ class Dialect(Protocol):
     def triggers(self, tables: Collection[TableName]) -> list[Trigger]:
         """Return those of some tables."""
 
+    def fingerprint(self, tables: Collection[TableName]) -> Statement:
+        """Return a cheap query whose result changes with all that decides if some tables fit."""
+
     def time_zone(self) -> str:
         """Return the zone in which the database gives a column the present time."""
 

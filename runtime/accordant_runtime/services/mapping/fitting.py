@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence, Set
 from contextlib import contextmanager, suppress
 from dataclasses import replace
 from functools import partial
@@ -79,13 +79,47 @@ def fit(
     tables = [*fitter.tables.values()]
     _check_opaque_types(tables)
     check_numbers(variables, declaration.numbered.values())
-    relations = Relations(dialect, [*tables, *_tables_of(neighbours, dialect)])
+    accepted = {name for rows in given.values() for name in rows.accept}
+    relations = Relations(dialect, [*tables, *_tables_of(neighbours, dialect)], accepted)
     relations.check_opaque_types(tables)
     for table in tables:
         relations.restrict(table)
+        own = {name for variable in table.variables for name in given[variable.name].accept}
+        _restrict_by_hooks(table, fitter.models[table], own)
     # These fail if the user lacks a right, or if a policy would hide rows.
     dialect.run([_trial(table, table.selected) for table in tables])
     return variables
+
+
+def given_columns(declaration: Declaration, name: str, rows: Rows) -> list[object]:
+    """Return the names or attributes of a variable's columns, apart from a default key.
+
+    It needs no database. Raises `Misfit`.
+    """
+    if name not in declaration.variables:
+        raise Misfit(f"it has no variable `{name}`")
+    _, shape = _entries(declaration.variables[name])
+    given = [*rows.key] if isinstance(rows.key, tuple | list) else [rows.key]
+    if shape is not None:
+        content = shape.content if isinstance(shape, OptionShape) else shape
+        given += _value_columns(rows, name, content)
+    return [one.column if isinstance(one, Converted) else one for one in given if one is not None]
+
+
+def _value_columns(rows: Rows, name: str, shape: Shape) -> list[object]:
+    """Return what the user has given for each of the `_leaves` of a value, or the default."""
+    paths = [path for path, _ in _leaves(shape, "")]
+    if not _is_group(shape):
+        return [name if rows.value is None else rows.value]
+    given = {} if rows.value is None else rows.value
+    if isinstance(given, tuple | list) and len(given) == len(paths):
+        return [*given]
+    if not isinstance(given, Mapping) or not given.keys() <= set(paths):
+        raise Misfit(
+            f"its value has the parts {', '.join(paths)}; give `value` a dict with the "
+            "columns of some of these, or a tuple with those of all"
+        )
+    return [given.get(path, path) for path in paths]
 
 
 def _tables_of(neighbours: Iterable[Neighbour], dialect: Dialect) -> Iterator[MappedTable]:
@@ -184,7 +218,7 @@ class _Fitter:
         self, declaration: Declaration, library: Library, dialect: Dialect, spellings: Spellings
     ) -> None:
         self.tables: dict[str, MappedTable] = {}
-        self._models: dict[MappedTable, list[Model]] = {}
+        self.models: dict[MappedTable, list[Model]] = {}
         self._declaration = declaration
         self._library = library
         self._dialect = dialect
@@ -193,6 +227,10 @@ class _Fitter:
 
     def variable(self, name: str, rows: Rows) -> Variable:
         key_shapes, shape = _entries(self._declaration.variables[name])
+        if isinstance(rows.accept, str):
+            raise Misfit(f"`accept` is a list of names; write accept={[rows.accept]}")
+        if not set(rows.others_may) <= {"update", "delete"}:
+            raise Misfit('`others_may` is a list that has "update", "delete" or both')
         model = self._library.describe(rows.model)
         stored = self._dialect.describe(model)
         if stored.sql not in self.tables:
@@ -221,7 +259,7 @@ class _Fitter:
             )
         variable = Variable(name, table, keys, value, is_owner, rows.skip_null_keys)
         table.variables.append(variable)
-        models = self._models.setdefault(table, [])
+        models = self.models.setdefault(table, [])
         models.append(model)
         if any(name in names for names in self._declaration.numbered.values()):
             plan_numbers(table)
@@ -261,24 +299,16 @@ class _Fitter:
         """Return whether a map is its table's owner, and the columns of its value."""
         content = shape.content if isinstance(shape, OptionShape) else shape
         is_option = content is not shape
-        leaves = dict(_leaves(content, ""))
+        given = _value_columns(rows, name, content)
         if not _is_group(content):
-            column = name if rows.value is None else rows.value
+            [column] = given
             made = self._column(table, model, rows, content, column)
             if is_option and made.stored.is_nullable:
                 return False, self._column(table, model, rows, shape, column)
             return is_option, made
-        given = {} if rows.value is None else rows.value
-        if isinstance(given, tuple | list) and len(given) == len(leaves):
-            given = dict(zip(leaves, given, strict=True))
-        if not isinstance(given, Mapping) or not given.keys() <= leaves.keys():
-            raise Misfit(
-                f"its value has the parts {', '.join(leaves)}; give `value` a dict with the "
-                "columns of some of these, or a tuple with those of all"
-            )
         columns = (
-            self._column(table, model, rows, leaf, given.get(path, path))
-            for path, leaf in leaves.items()
+            self._column(table, model, rows, leaf, column)
+            for (_, leaf), column in zip(_leaves(content, ""), given, strict=True)
         )
         return is_option, _part(content, columns)
 
@@ -449,7 +479,6 @@ def _plan_changes(table: MappedTable, models: Sequence[Model]) -> None:
     """Find what the models set in an update, or why a row cannot be changed or deleted."""
     fields = [field for model in models for field in _unmapped(table, model)]
     table.touched = _one_per_column(one for one in fields if one.on_update or one.has_sql_update)
-    table.hooks = [*dict.fromkeys(hook for model in models for hook in model.hooks)]
     table.no_update = None
     for model in models:
         table.no_update = table.no_update or model.no_update
@@ -461,6 +490,21 @@ def _plan_changes(table: MappedTable, models: Sequence[Model]) -> None:
                     f"{model.name}; give the model a `version_id_generator`, or map that column "
                     "and raise it. If a trigger raises it, give it server_onupdate=FetchedValue()"
                 )
+
+
+def _restrict_by_hooks(table: MappedTable, models: Sequence[Model], accepted: Set[str]) -> None:
+    """Rule out the writes for which the library would run code that is not `accepted`."""
+    hooks = sorted({hook for model in models for hook in model.hooks} - accepted)
+    deleting = [hook for hook in hooks if hook.endswith("delete")]
+    problem = (
+        f"that would skip code of {models[0].name}. If no row depends on it, or the operation does "
+        f"its work, give its `Rows` accept={sorted({*hooks, *accepted})}"
+    )
+    if deleting:
+        table.no_delete = table.no_delete or problem
+    if hooks != deleting:
+        table.no_insert = table.no_insert or problem
+        table.no_update = table.no_update or problem
 
 
 def _check_opaque_types(tables: Sequence[MappedTable]) -> None:

@@ -23,6 +23,7 @@ from accordant_runtime.services.mapping.dialect import (
     Dialect,
     Row,
     StoredTable,
+    TableName,
     Use,
 )
 from accordant_runtime.services.mapping.models import Field
@@ -130,7 +131,7 @@ class MappedTable:
     sets in an update. A row that was read ends with its `counter`, if that is among them.
 
     `no_insert`, `no_update` and `no_delete` say why no row can be created, changed or deleted, if
-    that is so. A write fires the `triggers`, but runs none of the model's `hooks`.
+    that is so. A write may change the `reached` tables.
 
     If operations draw its keys from the database, `next_number` is the query for one.
     """
@@ -146,8 +147,7 @@ class MappedTable:
     no_insert: str | None = None
     no_update: str | None = None
     no_delete: str | None = None
-    triggers: set[str] = field(default_factory=set)
-    hooks: Sequence[str] = ()
+    reached: set[TableName] = field(default_factory=set)
     next_number: Statement | None = None
 
     @cached_property

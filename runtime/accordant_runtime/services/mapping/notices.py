@@ -1,4 +1,4 @@
-"""What a node logs about mapped tables when it starts: whole reads, inserts, triggers and hooks."""
+"""What a node logs about mapped tables when it starts: whole reads, and impossible inserts."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ def log_notices(
     translators: Mapping[int, Translator],
     usage: Usage,
 ) -> None:
-    """Warn once of each operation that reads a whole table or cannot insert, and of triggers.
+    """Warn once of each operation that reads a whole table or cannot insert.
 
     Such an insert does not stop the start, since its operation may only declare what other code
     does.
@@ -42,23 +42,6 @@ def log_notices(
                 operation=f"{service}.{operation}",
                 table=variable.table.stored.name,
                 reason=variable.table.no_insert,
-            )
-    for table in dict.fromkeys(variable.table for variable in variables.values()):
-        if table.triggers:
-            logger.warning(
-                "mapped table has triggers",
-                service=service,
-                table=table.stored.name,
-                triggers=sorted(table.triggers),
-                advice="make sure that they change no mapped column of another row",
-            )
-        if table.hooks:
-            logger.warning(
-                "operations do not run the model's code",
-                service=service,
-                table=table.stored.name,
-                code=[*table.hooks],
-                advice="make sure that no row depends on it, or do its work in the operation",
             )
 
 

@@ -1,14 +1,13 @@
-"""Models for the tables of the variables that are not mapped, which migrations then create.
+"""Models for the tables of a mapped service, which only the application's migrations create.
 
 They describe the tables of sql/tables.py as they are, so they serve for a variable of any type, and
-for a database that has those tables already. The identity has no model: it describes the database
-and not its contents. So it outlives a flush, and a database that is loaded from a dump gets a new
-one at its first start, beside the loaded rows.
+for a database that has those tables already. The identity is in one of them, so a dump records its
+version, and a flush takes the service back to before its first start.
 """
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable
+from collections.abc import Collection
 from importlib import import_module
 from itertools import chain
 from typing import Any, Final
@@ -18,7 +17,8 @@ from accordant_runtime.services import stored_values
 from accordant_runtime.services.connection import ServiceError
 from accordant_runtime.services.declaration import Declaration
 from accordant_runtime.services.snapshots import UNREADABLE, Reading, Select
-from accordant_runtime.services.sql.tables import tables_of, variable_table
+from accordant_runtime.services.sql.table_names import table_names
+from accordant_runtime.services.sql.tables import tables_of
 from accordant_runtime.services.sql.transaction import Database, pages
 from accordant_runtime.services.stored_identity import MAPPED_FORMAT, Identity
 from accordant_runtime.types import TupleShape
@@ -29,16 +29,16 @@ MARK: Final = "accordant"
 _PAGE: Final = 10_000
 
 
-def declare(declaration: Declaration, variables: Iterable[str], owner: Any) -> set[str]:
+def declare(declaration: Declaration, mapped: Collection[str], owner: Any) -> set[str]:
     """Add models to Django's app of a label, or tables to a `MetaData`. Return their names."""
-    names = {one: variable_table(declaration, one, prefixed=True) for one in variables}
-    for variable, table in names.items():
+    names = table_names(declaration, prefixed=True, mapped=mapped)
+    suffixes = {table: f"_{variable}" for variable, table in names.variables.items()}
+    for table, suffix in {names.own: "Metadata", names.outputs: "Outputs", **suffixes}.items():
         if isinstance(owner, str):
-            model = f"{declaration.module.PROTOCOL}{declaration.name}_{variable}"
-            _django_model(model, table, owner)
+            _django_model(f"{declaration.module.PROTOCOL}{declaration.name}{suffix}", table, owner)
         else:
             _sqlalchemy_table(table, owner)
-    return {*names.values()}
+    return {*names.basic}
 
 
 def _django_model(name: str, table: str, app_label: str) -> None:
@@ -62,6 +62,7 @@ def _sqlalchemy_table(name: str, metadata: Any) -> None:
         sql.Column("value", sql.Text, nullable=False),
         schema=sql.schema.BLANK_SCHEMA,  # the search path decides, as for the identity
         info={MARK: True},
+        keep_existing=True,
     )
 
 
@@ -74,19 +75,14 @@ def loaded(reading: Reading, select: Select, mapped: Collection[str]) -> Role:
     return reading.of_variables(select, declaration, identity)
 
 
-def check_migrated(
+def check_ids(
     database: Database, declaration: Declaration, identity: Identity, names: Collection[str]
 ) -> None:
-    """Raise `ServiceError` unless some new tables exist, and lookups would find their rows.
+    """Raise `ServiceError` unless lookups would find the rows of some tables that are new to us.
 
     An id has the fields of a record in the order that the first database has recorded.
     """
     for table in (one for one in tables_of(declaration, identity).values() if one.name in names):
-        if not database.run([(database.sql["exists"], [table.name])])[0]:
-            raise ServiceError(
-                f"{declaration.name}: the database has no table {table.name} for "
-                f"`{table.variable}`; make and run the application's migrations"
-            )
         has_records = stored_values.unrecorded(TupleShape(table.keys), {})
         rows = chain.from_iterable(pages(database, table.name, _PAGE)) if has_records else ()
         for stored, key, _ in rows:

@@ -4,14 +4,17 @@ from __future__ import annotations
 
 import os
 import re
+import sqlite3
 import sys
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import contextmanager, suppress
-from functools import reduce
+from contextlib import closing, contextmanager, suppress
+from functools import partial, reduce
 from importlib import import_module
 from importlib.util import find_spec
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
+
+import msgspec
 
 from accordant_runtime.contract import Role
 from accordant_runtime.groups import service_of
@@ -19,6 +22,7 @@ from accordant_runtime.services.connection import Caller, Connection, ServiceErr
 from accordant_runtime.services.declaration import Declaration
 from accordant_runtime.services.engines import sqlite as sqlite_engine
 from accordant_runtime.services.mapping import (
+    first_start,
     null_keys,
     own_models,
     sqlite,
@@ -31,15 +35,19 @@ from accordant_runtime.services.mapping.declared import (
     Rows,
     Tables,
     is_mapped,
+    is_waived,
     migrated_tables,
 )
-from accordant_runtime.services.mapping.dialect import Dialect, Run
+from accordant_runtime.services.mapping.declared import is_of_django as is_of_django
+from accordant_runtime.services.mapping.dialect import Dialect, Run, TableName
 from accordant_runtime.services.mapping.fitting import Neighbour, fit
 from accordant_runtime.services.mapping.layout import Variable
 from accordant_runtime.services.mapping.library import Library
 from accordant_runtime.services.mapping.locking.service import LockingTransactions, offered
 from accordant_runtime.services.mapping.models import Misfit, Model
+from accordant_runtime.services.mapping.usage import usage_of
 from accordant_runtime.services.mapping.whole_state import read_variables
+from accordant_runtime.services.mapping.write_guard import protect
 from accordant_runtime.services.snapshots import Reading, Snapshot
 from accordant_runtime.services.spellings.compared import Compared
 from accordant_runtime.services.sql.database_urls import (
@@ -48,7 +56,9 @@ from accordant_runtime.services.sql.database_urls import (
     scheme,
     sqlite_file,
 )
-from accordant_runtime.services.sql.transaction import Unusable
+from accordant_runtime.services.sql.table_names import table_names
+from accordant_runtime.services.sql.tables import digest, table_name
+from accordant_runtime.services.sql.transaction import Failure, Unusable
 from accordant_runtime.services.sql_views.view_dialects import PostgreSQLViews, SQLiteViews
 from accordant_runtime.user_modules import import_user_module, located, missing_module
 
@@ -62,6 +72,7 @@ async def connect(declaration: Declaration, place: str | Tables, caller: Caller)
         tables, library = resolved(place)
         if declaration.is_bucket:
             raise Misfit("a bucket has no variables to map; give it a URL")
+        protect(declaration, tables)
         url = _url(tables, library)
         neighbours = [*neighbours_of(declaration, library, caller.places)]
         locks = bool(offered(declaration))
@@ -108,14 +119,23 @@ async def read(reading: Reading, place: str | Tables) -> Role:
     with refusing(reading.provisional.name):
         tables, library = resolved(place)
         with _snapshot(reading, tables, library) as (snapshot, dialect):
-            if not snapshot.is_used:
+            stored = reading.stored_identity(snapshot.select) if snapshot.is_used else None
+            if stored is None:
                 variables = fit(reading.provisional, tables.variables, library, dialect, {})
                 values = _values(reading, variables)
                 code = _initial_code(reading.provisional)
+                own = {}
                 if migrated_tables(tables):
                     code = own_models.loaded(reading, snapshot.select, tables.variables)
+                if snapshot.is_used:
+                    others = migrated_tables(tables) - {table_name(reading.provisional)}
+                    own = {name: snapshot.select(name, "id, value", "1 = 1") for name in others}
+                state = values | {name: {one[0]: one[1] for one in own[name]} for name in own}
+                reading.record_audit = partial(
+                    _record_audit, reading, tables, library, state, is_created=snapshot.is_used
+                )
                 return _with_values(code, values)
-            declaration, identity = reading.declared(reading.stored_identity(snapshot.select))
+            declaration, identity = reading.declared(stored)
             # The module may be the previous version, which lacks some of the variables.
             given = {n: one for n, one in tables.variables.items() if n in identity.variables}
             mapped = [name for name in identity.mapped_variables if name in identity.variables]
@@ -127,9 +147,48 @@ async def read(reading: Reading, place: str | Tables) -> Role:
             variables = fit(declaration, given, library, dialect, spellings)
             tenants.is_other_tenant(identity, variables, dialect)
             values = _values(reading, variables)
+            indexes = table_names(declaration, prefixed=identity.is_prefixed).indexes
+            if not dialect.column_names(TableName(dialect.own_schema(), indexes)):
+                # No dump of the models has them. The next node builds them again.
+                identity = msgspec.structs.replace(identity, indexes=msgspec.UNSET)
             return _with_values(
                 reading.of_variables(snapshot.select, declaration, identity), values
             )
+
+
+def _record_audit(
+    reading: Reading, tables: Tables, library: Library, state: dict[str, Any], *, is_created: bool
+) -> None:
+    """Store the digest of a state. In SQLite, a node's connection would turn WAL on."""
+    declaration = reading.provisional
+    own = table_name(declaration)
+    if not is_created and (migrated_tables(tables) or not is_waived(tables, "models")):
+        raise ServiceError(f"there is no table {own}; call `add_models`, and migrate")
+    url = _url(tables, library)
+    with refusing(declaration.name):
+        initial = usage_of(declaration).initial
+    row = first_start.AUDIT, "null", first_start.state_digest(declaration, state, initial)
+
+    def creation(sql: Mapping[str, str]) -> str:
+        return "SELECT 1" if is_created else sql["create"].format(own, digest(own)[:32])
+
+    try:
+        if scheme(url) == "sqlite":
+            opener, sql = opener_of(url), sqlite_engine.TEMPLATES
+            given = opener() if opener else None
+            with closing(given or sqlite3.connect(sqlite_file(url, reading.directory))) as file:
+                file.execute(creation(sql))
+                file.execute(sql["put"].format(own), row)
+                file.commit()
+            return
+        from accordant_runtime.services.engines.postgresql import of_service
+
+        with closing(of_service(declaration, url)) as server:
+            put = server.sql["put"].format(own), [[value] for value in row]
+            first = [(server.sql["setup"], ()), (creation(server.sql), ())]
+            server.run([*first, put, (server.sql["commit"], ())])
+    except (Failure, sqlite3.Error) as error:
+        raise ServiceError(f"{error}; use a login that may write {own}") from None
 
 
 def _values(reading: Reading, variables: Mapping[str, Variable]) -> dict[str, Any]:
@@ -187,12 +246,6 @@ def resolved(place: str | Tables) -> tuple[Tables, Library]:
             "extra `postgresql`"
         )
     return tables, library
-
-
-def is_of_django(model: object) -> bool:
-    """Whether a model is Django's."""
-    base = getattr(sys.modules.get("django.db.models"), "Model", None)
-    return base is not None and isinstance(model, type) and issubclass(model, base)
 
 
 def _imported(url: str) -> Tables:
@@ -293,7 +346,7 @@ def _initial_code(declaration: Declaration) -> Role:
     except AttributeError:
         raise Misfit(
             "its initial values depend on parameters or constants, which no node has recorded "
-            "yet; start a node once"
+            'yet; start a node once with `tables.waive("audit")`, and audit then'
         ) from None
 
 

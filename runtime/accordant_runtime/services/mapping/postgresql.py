@@ -162,6 +162,15 @@ _REFERENCES: Final = """
     FROM pg_catalog.pg_constraint
     WHERE contype = 'f' AND (confdeltype IN ('c', 'n', 'd') OR confupdtype IN ('c', 'n', 'd')
         OR connamespace IN (SELECT oid FROM pg_catalog.pg_namespace WHERE nspname = ANY ($1)))"""
+_FINGERPRINT: Final = """
+    SELECT concat_ws(' ', id::oid, row_security_active(id),
+        (SELECT sum(objid::int8) FROM pg_catalog.pg_depend
+            WHERE refclassid = 'pg_catalog.pg_class'::regclass AND refobjid = id),
+        ARRAY(SELECT concat(t.xmin, '/', (SELECT xmin FROM pg_catalog.pg_proc WHERE oid = tgfoid))
+            FROM pg_catalog.pg_trigger AS t WHERE tgrelid = id ORDER BY tgname),
+        (SELECT xmin FROM pg_catalog.pg_class WHERE oid = id))
+    FROM unnest($1::text[]) AS name, to_regclass(name) AS id"""
+"""Each index, constraint, trigger, rule and child of a table has a row in `pg_depend`."""
 
 _BITS: Final = {"int2": 16, "int4": 32, "int8": 64}
 _EXACT: Final = (
@@ -345,6 +354,10 @@ class PostgreSQL:
             )
             for schema, table, name, events, code in found
         ]
+
+    def fingerprint(self, tables: Collection[TableName]) -> Statement:
+        """Return the query for the versions of some tables, and of what is defined on them."""
+        return _FINGERPRINT, [sorted(_qualified(str(schema), name) for schema, name in tables)]
 
     def time_zone(self) -> str:
         """Return the zone of the session."""

@@ -1,8 +1,9 @@
 """What a write reaches through partitions, foreign keys, triggers and rules.
 
 A write that would delete or change other mapped rows is refused, also if they are another
-service's. What a trigger writes is read off its code, which may be conditional. So only its
-deletions are refused, which no row of the operation's would show. Its other writes are logged.
+service's. What a trigger writes is read off its code, which may be conditional. Its deletions
+are always refused. Its other writes of a mapped table are refused unless the mapping accepts the
+trigger, and so is code whose targets cannot be read off.
 
 Columns are compared without case, as SQLite does. In PostgreSQL that can only refuse more.
 """
@@ -12,7 +13,7 @@ from __future__ import annotations
 import re
 from collections.abc import Collection, Iterator, Sequence
 from functools import cache
-from itertools import permutations
+from itertools import permutations, product
 from typing import Final, NamedTuple
 
 from accordant_runtime.services.mapping.columns import Column
@@ -21,13 +22,15 @@ from accordant_runtime.services.mapping.layout import MappedTable
 from accordant_runtime.services.mapping.models import Misfit
 from accordant_runtime.types import OpaqueShape
 
-_NAME: Final = r'(?:"[^"]+"|[\w$]+)'
+_NAME: Final = r"""(?:"[^"]+"|'[^']+'|`[^`]+`|\[[^]]+\]|[\w$]+)"""
 _WRITE: Final = re.compile(
-    rf"\b(INTO|UPDATE|DELETE\s+FROM|TRUNCATE)\s+(?:(?:OR\s+\w+|TABLE|ONLY)\s+)*"
+    rf"\b(INTO|UPDATE|DELETE\s+FROM|TRUNCATE)\b\s*(?!\s|SET\b)(?:(?:OR\s+\w+|TABLE|ONLY)\s+)*"
     rf"(?:({_NAME})\.)?({_NAME})",
     re.IGNORECASE,
 )
 _REMARK: Final = re.compile(r"--[^\n]*|/\*.*?\*/|\bRAISE\b[^;]*", re.DOTALL | re.IGNORECASE)
+_UNREADABLE: Final = re.compile(r"\bEXECUTE\b|^\w+$", re.IGNORECASE)
+"""Dynamic SQL, or the name of a function in C."""
 _USES: Final = {"I": Use.INSERT, "U": Use.UPDATE, "D": Use.DELETE, "T": Use.DELETE}
 _WORDS: Final = {Use.INSERT: "creating", Use.UPDATE: "changing", Use.DELETE: "deleting"}
 
@@ -36,7 +39,7 @@ class _Write(NamedTuple):
     """A `use` of a `table` and its partitions. An update changes some `columns`, if they are known.
 
     `cause` is the last link that leads to it. It `is_certain` unless a trigger may make it only for
-    another event.
+    another event. `trigger` is the last one that leads to it.
     """
 
     table: TableName
@@ -44,19 +47,27 @@ class _Write(NamedTuple):
     columns: frozenset[str] | None = None
     cause: str = ""
     is_certain: bool = True
+    trigger: str | None = None
 
 
 class Relations:
-    """The relations around the `mapped` tables of all services in a database."""
+    """The relations around the `mapped` tables of all services in a database.
 
-    def __init__(self, dialect: Dialect, mapped: Sequence[MappedTable]) -> None:
+    The user has `accepted` the triggers with some names.
+    """
+
+    def __init__(
+        self, dialect: Dialect, mapped: Sequence[MappedTable], accepted: Collection[str]
+    ) -> None:
+        self._accepted = accepted
+        self._column_names = cache(dialect.column_names)
         self._mapped = mapped
         self._references = dialect.references({one.stored.schema for one in mapped})
         self._partitions = cache(dialect.partitions)
         self._triggers = cache(lambda table: dialect.triggers(self._partitions(table)))
 
     def restrict(self, table: MappedTable) -> None:
-        """Note why a table cannot be written, and its triggers. Raises `Misfit`."""
+        """Note why a table cannot be written, and what a write reaches. Raises `Misfit`."""
         location = table.stored.location
         own = self._partitions(location)
         for other in self._mapped:
@@ -73,32 +84,62 @@ class Relations:
                     f"{one.table}.{one.columns[0]}; take the ON UPDATE action out of that foreign "
                     "key, or leave the column unmapped"
                 )
-        table.no_insert = table.no_insert or self._harm(table, _Write(location, Use.INSERT))
-        table.no_update = table.no_update or self._harm(
-            table, _Write(location, Use.UPDATE, written)
+        inserts = self._reached(_Write(location, Use.INSERT))
+        updates = self._reached(_Write(location, Use.UPDATE, written))
+        deletes = self._reached(_Write(location, Use.DELETE))
+        for write in *inserts, *updates, *deletes:
+            table.reached |= self._partitions(write.table)
+        # An assignment may create a row or change one.
+        unaccepted = self._unaccepted(table, [*inserts, *(updates if written else ())])
+        table.no_insert = table.no_insert or self._harm(table, inserts) or unaccepted
+        table.no_update = table.no_update or self._harm(table, updates) or unaccepted
+        table.no_delete = (
+            self._harm(table, deletes) or table.no_delete or self._unaccepted(table, deletes)
         )
-        table.no_delete = self._harm(table, _Write(location, Use.DELETE)) or table.no_delete
 
     def _of(self, table: MappedTable) -> set[TableName]:
         return self._partitions(table.stored.location)
 
-    def _harm(self, start: MappedTable, first: _Write) -> str | None:
-        """Explain if a write changes mapped rows besides. Note the triggers that it reaches."""
+    def _reached(self, first: _Write) -> list[_Write]:
+        """Return a write, and then all that it may cause."""
         reached = [first]
-        problem = None
         for write in reached:
-            triggers = [one for one in self._triggers(write.table) if write.use in one.events]
-            for one in triggers:
-                is_own = one.table in self._of(start)
-                start.triggers.add(one.name if is_own else f"{one.name} on {one.table}")
-            reached += [one for one in {*self._following(write, triggers)} if one not in reached]
-            for table in self._mapped if write is not first else ():
-                if self._of(table) & self._partitions(write.table) and _changes(write, table):
-                    problem = problem or (
-                        f"{_WORDS[first.use]} a row of {start.stored.name} would also change "
-                        f"`{table.variables[0].name}`, through {write.cause}"
-                    )
-        return problem
+            following = dict.fromkeys(self._following(write, self._fired(write)))
+            reached += [one for one in following if one not in reached]
+        return reached
+
+    def _fired(self, write: _Write) -> list[Trigger]:
+        return [one for one in self._triggers(write.table) if write.use in one.events]
+
+    def _harm(self, start: MappedTable, writes: Sequence[_Write]) -> str | None:
+        """Explain if the first of some writes changes mapped rows besides."""
+        first, *caused = writes
+        for write, table in product(caused, self._mapped):
+            if self._of(table) & self._partitions(write.table) and _changes(write, table):
+                return (
+                    f"{_WORDS[first.use]} a row of {start.stored.name} would also change "
+                    f"`{table.variables[0].name}`, through {write.cause}"
+                )
+        return None
+
+    def _unaccepted(self, start: MappedTable, writes: Sequence[_Write]) -> str | None:
+        """Explain if some writes fire triggers that may write a mapped table."""
+        names = {one.trigger for one in writes if one.trigger and self._may_be_mapped(one.table)}
+        for trigger in (one for write in writes for one in self._fired(write)):
+            if _UNREADABLE.search(_REMARK.sub(" ", trigger.code)):
+                names.add(trigger.name)
+        if not (missing := sorted(names.difference(self._accepted))):
+            return None
+        return (
+            f"a write of {start.stored.name} fires triggers that may write a mapped table. Drop "
+            f"them, or if they change no mapped column, give its `Rows` accept={missing}"
+        )
+
+    def _may_be_mapped(self, table: TableName) -> bool:
+        """A view has no columns of its own, and may pass a write on to any table."""
+        own = self._partitions(table)
+        is_view = not all(map(self._column_names, own))
+        return is_view or any(own & self._of(one) for one in self._mapped)
 
     def _following(self, write: _Write, triggers: Sequence[Trigger]) -> Iterator[_Write]:
         tables = self._partitions(write.table)
@@ -110,11 +151,11 @@ class Relations:
             )
             columns = frozenset(map(str.lower, one.columns))
             if write.use is Use.DELETE and one.deletes:
-                yield _Write(one.table, Use.DELETE, None, cause, write.is_certain)
+                yield _Write(one.table, Use.DELETE, None, cause, write.is_certain, write.trigger)
             elif (write.use is Use.DELETE and one.resets) or (
                 one.follows and _overlap(write.columns, one.referenced)
             ):
-                yield _Write(one.table, Use.UPDATE, columns, cause, write.is_certain)
+                yield _Write(one.table, Use.UPDATE, columns, cause, write.is_certain, write.trigger)
         for trigger in triggers:
             code = _REMARK.sub(" ", trigger.code)
             is_shared = len(trigger.events) > 1 and "tg_op" in code.lower()
@@ -123,7 +164,7 @@ class Relations:
             for verb, schema, name in _WRITE.findall(code):
                 use = _USES[verb[0].upper()]
                 table = TableName(_unquoted(schema) or None, _unquoted(name))
-                yield _Write(table, use, None, cause, write.is_certain and is_plain)
+                yield _Write(table, use, None, cause, write.is_certain and is_plain, trigger.name)
 
     def check_opaque_types(self, tables: Sequence[MappedTable]) -> None:
         """Refuse a type whose columns identify rows in different ways. Raises `Misfit`."""
@@ -172,4 +213,4 @@ def _overlap(columns: frozenset[str] | None, names: Collection[str]) -> bool:
 
 
 def _unquoted(name: str) -> str:
-    return name.strip('"') if name.startswith('"') else name.lower()
+    return name[1:-1] if name.startswith(tuple("\"'`[")) else name.lower()

@@ -98,7 +98,7 @@ class SQLAlchemy:
         """Return what a model says about its table. Raises `Misfit`."""
         table = table_of(model)
         mapper = _sql.inspect(model)
-        mappers = _mappers(table)
+        mappers = mappers_of(table)
         by_column = {column: self._field(column, mapper, mappers) for column in table.columns}
         fields = {column.name: field for column, field in by_column.items()}
         attributes = mapper.columns.items()
@@ -113,7 +113,7 @@ class SQLAlchemy:
             primary_key=[names[by_column[column]] for column in table.primary_key],
             no_update=_no_update(table, mappers),
             no_delete=next(filter(None, map(_no_delete, own)), None),
-            hooks=_hooks(mapper),
+            hooks=[hook for one in mappers for hook in _hooks(one)],
         )
 
     def builder(self, schema: str | None, table: str, columns: Iterable[str]) -> Builder:
@@ -339,7 +339,7 @@ def _targets(column: Any) -> list[Any]:
     return found[1:]
 
 
-def _mappers(table: Any) -> list[Any]:
+def mappers_of(table: Any) -> list[Any]:
     """Return the mappers of a table, whose version counter also counts if only it is given."""
     registries: Iterable[Any] = getattr(
         sys.modules.get("sqlalchemy.orm.mapper"), "_all_registries", set
@@ -393,8 +393,6 @@ def _no_delete(mapper: Any) -> str | None:
 
 
 def _hooks(mapper: Any) -> list[str]:
-    if not hasattr(mapper, "class_"):
-        return []
     hooks = [f"@validates({name!r})" for name in mapper.validators]
     hooks += [event for event in _EVENTS if getattr(mapper.dispatch, event)]
     return [*hooks, "__post_init__"] if hasattr(mapper.class_, "__post_init__") else hooks

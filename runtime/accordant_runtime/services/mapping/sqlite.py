@@ -61,6 +61,9 @@ _LINKS: Final = """
         upper(tables.sql) LIKE '%DEFERRED%'
     FROM sqlite_master AS tables, pragma_foreign_key_list(tables.name) AS keys
     WHERE tables.type = 'table' AND lower(?) IN (lower(tables.name), lower(keys."table"))"""
+_FINGERPRINT: Final = """
+    SELECT group_concat(sql), (SELECT foreign_keys FROM pragma_foreign_keys) FROM sqlite_master
+    WHERE lower(tbl_name) IN (SELECT value FROM json_each(?)) OR sql LIKE '%REFERENCES%'"""
 _RESETS: Final = ("SET NULL", "SET DEFAULT")
 _BITS: Final = 64
 _ONE_FORM: Final = (Kind.INTEGER, Kind.BOOLEAN, Kind.TEXT, Kind.UUID)
@@ -208,6 +211,10 @@ class SQLite:
             if (table := TableName(None, _folded(own))) in tables
             and (parts := _TRIGGER.search(definition))
         ]
+
+    def fingerprint(self, tables: Collection[TableName]) -> Statement:
+        """Return the query for what is defined on some tables, and for all foreign keys."""
+        return _FINGERPRINT, [[one.name for one in tables]]
 
     def time_zone(self) -> str:
         """Return the zone of CURRENT_TIMESTAMP."""

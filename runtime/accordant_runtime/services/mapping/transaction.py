@@ -29,7 +29,10 @@ from accordant_runtime.services.sql.transaction import (
 
 
 class MappedTransaction(Transaction):
-    """The rows that a transaction has read, also of the mapped `variables`."""
+    """The rows that a transaction has read, also of the mapped `variables`.
+
+    `opening` has the statements that have begun it, with their results.
+    """
 
     def __init__(self, database: Database, variables: Mapping[str, Variable]) -> None:
         super().__init__(database)
@@ -37,6 +40,7 @@ class MappedTransaction(Transaction):
         self._rows: dict[MappedTable, dict[RowId, Row | None]] = defaultdict(dict)
         self._scans: dict[tuple[str, Keys], dict[Keys, Any]] = {}
         self.numbers = Numbers(variables, self.row)
+        self.opening: list[tuple[Statement, Result]] = []
 
     def fresh(self, *question: object) -> object:
         """Return a value for `fresh`, or a key for a new row of the variables with these names."""
@@ -103,6 +107,7 @@ class MappedTransaction(Transaction):
                     with suppress(Violation):  # it counts only if the operation uses that key
                         lookups[at] = queries.lookup(*at)
         results = super().read(own, [*first, *lookups.values()])
+        self.opening = self.opening or [*zip(first, results, strict=False)]
         for (table, row_id), result in zip(lookups, results[len(first) :], strict=True):
             with suppress(Violation):
                 self._keep_found(table, row_id, result)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 
 from accordant_runtime.services.connection import ServiceError
@@ -19,15 +19,25 @@ def read_variables(declaration: Declaration, variables: Mapping[str, Variable]) 
     Raises `ServiceError`, which names a row that does not fit.
     """
     values = {name: _empty(variable, 0) for name, variable in variables.items()}
+    for variable, keys, value in entries(declaration, variables.values()):
+        _add(variable, values[variable.name], keys, value)
+    return values
+
+
+def entries(
+    declaration: Declaration, variables: Iterable[Variable]
+) -> Iterator[tuple[Variable, Keys, Any]]:
+    """Yield the entries that have rows, a page at a time. Raises like `read_variables`."""
+    wanted = [*variables]
     try:
-        for table in dict.fromkeys(variable.table for variable in variables.values()):
+        for table in dict.fromkeys(variable.table for variable in wanted):
+            own = [variable for variable in wanted if variable.table is table]
             for row in (row for page in queries.pages(table, {}) for row in page):
                 row_id = table.row_id(row)
-                for one in table.variables:
-                    _add(one, values[one.name], one.keys_of(row_id), one.read(row))
+                for variable in own:
+                    yield variable, variable.keys_of(row_id), variable.read(row)
     except Violation as error:
         raise ServiceError(f"{declaration.name}: {error} ({error.detail})") from None
-    return values
 
 
 def _empty(variable: Variable, keys: int) -> Any:

@@ -604,7 +604,7 @@ class DatabaseConnection:
         timed = True if self._timed else identity.timed
         return msgspec.structs.replace(identity, indexes=identity.listed_indexes, timed=timed)
 
-    def _stored_identity(self) -> str:
+    def _stored_identity(self) -> str | None:
         [rows] = self._database.run([self._sql("rows", "", ["identity"])])
         return rows[0][1] if rows else ""
 

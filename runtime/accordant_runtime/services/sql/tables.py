@@ -38,6 +38,8 @@ The service's own table, such as `job_queue__database`, has these rows:
 - `records`: how many records have numbers.
 - `writer NAME`: a connection's mark: the time of its last write, in microseconds. `NAME` is random.
 - `writer forgotten`: the highest mark that was deleted.
+- `calls NAME`: a count of the transactions of `operations` (mapping/locking/restores.py).
+- `audit`: a digest of the rows that an audit has passed (mapping/first_start.py).
 - `spelling DIGEST`: how a key with decimals or times is written (spellings/of_service.py).
 - `identity`: a JSON object that every kind of place stores (stored_identity.py).
 """

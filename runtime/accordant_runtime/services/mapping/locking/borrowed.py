@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import re
 from abc import ABC, abstractmethod
-from collections.abc import Collection, Hashable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Hashable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager
 from functools import lru_cache
 from itertools import count
@@ -69,6 +69,15 @@ class Lender(Protocol):
     def execute(self, commands: Sequence[Command]) -> Iterator[Rows]:
         """Run some commands in order, and yield the rows of each."""
 
+    def after_commit(
+        self, key: object, note: Callable[[int], None], total: int, recount: Callable[[], int]
+    ) -> bool:
+        """Have a sum noted if the transaction commits, unless that is arranged for this key.
+
+        Return whether it is new. `total` is right unless a savepoint is rolled back. A library
+        that cannot tell uses `recount` after the commit.
+        """
+
     def has_written(self, rows: Mapping[MappedTable, Mapping[RowId, bool]]) -> None:
         """Note the rows that a call has written, each with whether it still exists."""
 
@@ -91,12 +100,13 @@ class Borrowed(ABC):
     def open(self, own: str, tables: Tables, library: Library) -> Dialect:
         """Find the place for the service's `own` table. Raises `Misfit` and `Failure`."""
 
-    @abstractmethod
-    def check(self, tables: Collection[MappedTable]) -> None:
-        """Raise `Misfit` if the connection may not see all rows of some tables.
+    def restrict(self, tables: Collection[MappedTable]) -> None:
+        """Note in some tables what this connection must not write."""
+        return
 
-        Also note there what it must not write.
-        """
+    def hiding(self, tables: Sequence[str]) -> Statement:
+        """Return the query for those of some tables, named in SQL, whose rows a policy may hide."""
+        return "", ()
 
     def follow(self, entered: Borrowed) -> None:
         """Serve the call that another one has entered."""

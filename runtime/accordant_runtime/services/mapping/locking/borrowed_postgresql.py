@@ -6,7 +6,7 @@ Drivers differ in how they send and return values, so those travel as text, as f
 from __future__ import annotations
 
 import json
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from decimal import Decimal
 from functools import lru_cache
 from typing import Any, Final
@@ -16,7 +16,6 @@ from accordant_runtime.services.engines.postgresql_script import VERIFY, ForEach
 from accordant_runtime.services.engines.postgresql_session import Session, choose_schema, parse_path
 from accordant_runtime.services.mapping.declared import Tables
 from accordant_runtime.services.mapping.dialect import Dialect
-from accordant_runtime.services.mapping.layout import MappedTable
 from accordant_runtime.services.mapping.library import Library
 from accordant_runtime.services.mapping.locking.borrowed import (
     OMITTED,
@@ -31,7 +30,13 @@ from accordant_runtime.services.mapping.models import Misfit
 from accordant_runtime.services.mapping.place import sessions_of
 from accordant_runtime.services.mapping.postgresql import PostgreSQL
 from accordant_runtime.services.mapping.sessions import FACTS, Sessions
-from accordant_runtime.services.sql.transaction import Conflict, Failure, Result, Violation
+from accordant_runtime.services.sql.transaction import (
+    Conflict,
+    Failure,
+    Result,
+    Statement,
+    Violation,
+)
 from accordant_runtime.services.sql_views.view_dialects import PostgreSQLViews
 
 _SQL: Final = {**TEMPLATES, **OMITTED}
@@ -49,7 +54,8 @@ _ENTER: Final = f"""SELECT current_setting('transaction_isolation'),
 _SESSION: Final = """SELECT current_user, current_setting('search_path'),
     starts_with(current_setting('datestyle'), 'ISO') AND current_setting('intervalstyle')
         = 'postgres' AND current_setting('extra_float_digits')::int > 0"""
-_HAS_POLICY: Final = "SELECT row_security_active($1)"
+_WITH_POLICY: Final = """SELECT id::text FROM unnest($1) AS name, to_regclass(name) AS id
+    WHERE row_security_active(id)"""
 _LOCK_SERVICE: Final = f"""DO $$ DECLARE usual text := current_setting('lock_timeout'); BEGIN
         PERFORM set_config('lock_timeout', '200ms', true);
         {{0}};
@@ -107,14 +113,9 @@ class BorrowedPostgreSQL(Borrowed):
         self._dialect = PostgreSQL(self, sessions, library.adapters, locks=True)
         return self._dialect
 
-    def check(self, tables: Collection[MappedTable]) -> None:
-        """Raise `Misfit` if a policy applies to one of some tables."""
-        for table in tables:
-            if self.run([(_HAS_POLICY, [table.stored.sql])]) == [[("t",)]]:
-                raise Misfit(
-                    f"row-level security may hide rows of {table.stored.name} from the caller, "
-                    "and an operation must see all; call it as a user to whom no policy applies"
-                )
+    def hiding(self, tables: Sequence[str]) -> Statement:
+        """Return the query for those of some tables whose rows a policy may hide."""
+        return _WITH_POLICY, [[*tables]]
 
     def follow(self, entered: Borrowed) -> None:
         """Also convert values as the new connection does."""

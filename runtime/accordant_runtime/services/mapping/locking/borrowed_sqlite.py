@@ -48,8 +48,8 @@ class BorrowedSQLite(Borrowed):
         """Return the dialect."""
         return SQLite(self.run)
 
-    def check(self, tables: Collection[MappedTable]) -> None:
-        """SQLite hides no row. But a deletion relies on foreign keys, which may be turned off."""
+    def restrict(self, tables: Collection[MappedTable]) -> None:
+        """A deletion relies on foreign keys, which may be turned off."""
         [[(are_enforced,)]] = self.run([("PRAGMA foreign_keys", ())])
         if not are_enforced:
             dialect = SQLite(self.run)

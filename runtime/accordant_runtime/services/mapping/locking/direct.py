@@ -2,8 +2,8 @@
 
 A `_Worker` has the mapping fitted to one place, and serves one call at a time. It keeps no
 connection open, and believes nothing that a rollback could undo: each call reads the identity. If
-that differs, the worker starts the service as a node would, but in the caller's transaction. So the
-first call in a test creates the service's tables, and they go with the test.
+that differs, the worker starts the service as a node would, but in the caller's transaction. So
+what the first call in a test records goes with the test.
 """
 
 from __future__ import annotations
@@ -11,6 +11,7 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Hashable, Iterator, Mapping, Sequence
 from concurrent.futures import Future
+from contextlib import contextmanager
 from copy import copy
 from typing import Any, Final, cast
 
@@ -22,20 +23,28 @@ from accordant_runtime.services.engines.overlaps import Footprint, Way
 from accordant_runtime.services.identity import check_still_admitted, parse_identity
 from accordant_runtime.services.indexing.indexes import Searcher
 from accordant_runtime.services.mapping.connection import Outdated
-from accordant_runtime.services.mapping.declared import Tables
-from accordant_runtime.services.mapping.dialect import reason_of
+from accordant_runtime.services.mapping.declared import Tables, committed_calls
+from accordant_runtime.services.mapping.dialect import quoted, reason_of
 from accordant_runtime.services.mapping.layout import MappedTable, RowId
-from accordant_runtime.services.mapping.locking.borrowed import Borrowed, Duplicate, Lender
+from accordant_runtime.services.mapping.locking import restores
+from accordant_runtime.services.mapping.locking.borrowed import (
+    Borrowed,
+    Duplicate,
+    Lender,
+)
 from accordant_runtime.services.mapping.locking.borrowed_sqlite import BorrowedSQLite
 from accordant_runtime.services.mapping.locking.service import LockingTransactions
 from accordant_runtime.services.mapping.locking.transaction import LockingTransaction
+from accordant_runtime.services.mapping.models import Misfit
 from accordant_runtime.services.mapping.place import neighbours_of, refusing, resolved
+from accordant_runtime.services.mapping.write_guard import protect
 from accordant_runtime.services.sql.database import Begun, Effects, QueuedCall
 from accordant_runtime.services.sql.tables import table_name
 from accordant_runtime.services.sql.transaction import (
     Conflict,
     Failure,
     Read,
+    Result,
     Statement,
     Transaction,
     Violation,
@@ -46,6 +55,8 @@ _ATTEMPTS: Final = 4
 
 _KEPT_PLACES: Final = 256
 _SAVEPOINT: Final = "SAVEPOINT accordant_start"
+_in_use: Final[dict[int, Lender]] = {}
+"""The calls that are running, by the `id` of the driver's connection."""
 
 
 class _Restart(Failure):
@@ -67,6 +78,7 @@ class DirectCalls:
         self._caller = Caller(declaration.name, logger, is_probe=True)
         self._idle: dict[Hashable, list[_Worker]] = {}
         self._instances: set[str] = set()
+        protect(declaration, tables)
 
     def call(self, lender: Lender, operation: str, arguments: Values) -> object:
         """Run an operation, and return its result. If it raises, it has had no effect.
@@ -77,7 +89,7 @@ class DirectCalls:
         attempts = {Conflict: _ATTEMPTS, Duplicate: 2, Outdated: 2, _Restart: _ATTEMPTS}
         while True:
             try:
-                with refusing(self._declaration.name), lender.atomic():
+                with refusing(self._declaration.name), _alone_on(lender), lender.atomic():
                     return self._attempt(lender, operation, arguments)
             except Failure as error:
                 failure = error
@@ -106,11 +118,27 @@ class DirectCalls:
             places = {**self._places, self._declaration.name: self._tables}
             lent = {name: _through(lender, tables) for name, tables in places.items()}
             worker = _Worker(self._declaration, lent, entered, self._caller, self._instances)
+            worker.place = key[:2]
         try:
             return worker.run(entered, operation, arguments)
         finally:
             worker.borrowed.give_back()
             idle.append(worker)
+
+
+@contextmanager
+def _alone_on(lender: Lender) -> Iterator[None]:
+    """Calls on one connection share its locks, so nothing else would keep them apart."""
+    key = id(lender.driver)
+    if _in_use.setdefault(key, lender) is not lender:
+        raise Misfit(
+            "another call is running on this connection; wait for it, or give each thread and "
+            "each session a connection of its own"
+        )
+    try:
+        yield
+    finally:
+        del _in_use[key]
 
 
 def _through(lender: Lender, tables: Tables) -> Tables:
@@ -128,7 +156,11 @@ def _borrowed(lender: Lender) -> Borrowed:
 
 
 class _Worker(LockingTransactions):
-    """`instances` are those that this process has used."""
+    """`instances` are those that this process has used. Its connections lead to one `place`."""
+
+    place: Hashable
+    _committed: restores.Committed
+    _total: int
 
     def __init__(
         self,
@@ -160,13 +192,26 @@ class _Worker(LockingTransactions):
         [(_, outcome)], _ = draft.value
         if isinstance(outcome, Exception):
             raise Violation(str(outcome))
-        self._store(draft.statements)
+        self._store(
+            [*draft.statements, *self._counting(entered.lender)] if draft.statements else []
+        )
         entered.lender.has_written(self._written)
         return outcome
 
+    def _counting(self, lender: Lender) -> list[Statement]:
+        """Return what counts the caller's transaction, unless an earlier call has done that."""
+        committed, database = self._committed, copy(self.borrowed)  # which keeps the connection
+
+        def recount() -> int:
+            return restores.total(*database.run([restores.query(database, self._own)]))
+
+        is_first = lender.after_commit(committed, committed.note, self._total + 1, recount)
+        return [restores.count(self._own, is_sqlite=lender.is_sqlite)] if is_first else []
+
     def _store(self, statements: Sequence[Statement]) -> None:
+        """The fingerprint comes last, since the call's locks then keep out any later change."""
         try:
-            self._database.run(statements)
+            self._check_fingerprint(self._database.run([*statements, self._fingerprint_query])[-1])
         except Failure as error:
             if error.is_about_statement:
                 self._is_fitted = False
@@ -199,21 +244,34 @@ class _Worker(LockingTransactions):
         except Conflict as error:  # a start must not go on in a transaction that has failed
             raise Conflict(str(error)) from None
 
-    def _prepare(self, *, is_first_start: bool) -> None:
-        super()._prepare(is_first_start=is_first_start)
-        self.borrowed.check({variable.table for variable in self._variables.values()})
+    def _prepare(self) -> None:
+        super()._prepare()
+        self.borrowed.restrict({variable.table for variable in self._variables.values()})
 
     def _await_full_stop(self) -> None:
         """Calls leave no marks, so only `check_still_admitted` keeps a version from returning."""
 
     def _begin(self, reads: Iterator[Read], own: Sequence[str], way: Way, **_: bool) -> Begun:
         rows = self._transaction()
-        found = []
+        found: Result = []
+        counters: Result = []
+        committed = committed_calls(self._mapping).setdefault(
+            (self._own, self.place, self.instance), restores.Committed()
+        )
+        known = committed.total
         try:
             if self.borrowed.is_crowded and isinstance(rows, LockingTransaction):
                 rows.is_alone = self.borrowed.lock_service(self._own)
             first = [self._sql("shared"), self._sql("rows", "", ["identity", *own])]
-            found = self._database.run(first)[-1]
+            first.append(restores.query(self._database, self._own))
+            first.append(self.borrowed.hiding(self._all_tables()))
+            _, found, counters, hidden = self._database.run(first)
+            if hidden:
+                raise ServiceError(
+                    f"{self._declaration.name}: row-level security may hide rows of {hidden[0][0]} "
+                    "from the caller, and an operation must see all; call it as a user to whom no "
+                    "policy applies"
+                )
         except Failure as error:
             if not error.is_about_statement:  # otherwise its tables are gone
                 raise
@@ -221,7 +279,15 @@ class _Worker(LockingTransactions):
         if values.get("identity") != self._identity:
             self._identity = ""
             raise _Restart("its stored identity keeps changing")
+        self._committed, self._total = committed, restores.total(counters)
+        committed.check(self._declaration.name, known, self._total)
         return Begun(rows, values, int(found[0][2]), False, {}, None, None, Footprint(), 0.0)
+
+    def _all_tables(self) -> list[str]:
+        """Return the names in SQL of the tables of all variables."""
+        schema = quoted(self._dialect.own_schema() or "main")
+        own = [f"{schema}.{quoted(table.name)}" for table in self._stored.values()]
+        return [*own, *(variable.table.stored.sql for variable in self._variables.values())]
 
     def _effects(self, begun: Begun, calls: Sequence[QueuedCall], *, reserves: bool) -> Effects:
         """The call waits for a lock as long as the caller's own statements would."""

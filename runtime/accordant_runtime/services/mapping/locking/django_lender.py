@@ -2,19 +2,23 @@
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Iterator, Mapping, Sequence
-from contextlib import AbstractContextManager
+import sys
+from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
+from contextlib import contextmanager, suppress
 from functools import lru_cache
 from importlib import import_module
 from typing import Any, Final
 
+from accordant_runtime.services.connection import ServiceError
 from accordant_runtime.services.mapping.declared import Tables
 from accordant_runtime.services.mapping.django_models import alias_of
 from accordant_runtime.services.mapping.layout import MappedTable, RowId
 from accordant_runtime.services.mapping.locking.borrowed import Command, Rows
 from accordant_runtime.services.mapping.models import Misfit
+from accordant_runtime.services.sql.transaction import Failure
 
 _db: Final[Any] = import_module("django.db")
+_LOST: Final = "the database has rolled this whole transaction back after an error; repeat it"
 
 
 class DjangoLender:
@@ -35,17 +39,28 @@ class DjangoLender:
     @property
     def driver(self) -> Any:
         """The driver's connection."""
+        self._connection.ensure_connection()
         return self._connection.connection
 
-    def atomic(self) -> AbstractContextManager[object]:
-        """Return a savepoint, or a transaction if there is none."""
+    @contextmanager
+    def atomic(self) -> Iterator[None]:
+        """Have a savepoint during a block, or a transaction if there is none."""
         connection = self._connection
         if self.is_sqlite and not (connection.get_autocommit() or self.driver.in_transaction):
+            if connection.in_atomic_block and connection.commit_on_exit:
+                connection.set_rollback(True)
+                _fail_at_exit(connection)
+                raise ServiceError(_LOST)
             # Python's sqlite3 begins only at a write. Until then, releasing a savepoint commits.
             with connection.cursor() as cursor:
                 cursor.execute("BEGIN IMMEDIATE")
-        block: AbstractContextManager[object] = _db.transaction.atomic(self.database)
-        return block
+        was_usable = not connection.needs_rollback
+        try:
+            with _db.transaction.atomic(self.database):
+                yield
+        finally:
+            if was_usable and connection.needs_rollback and connection.in_atomic_block:
+                _fail_at_exit(connection)
 
     def execute(self, commands: Sequence[Command]) -> Iterator[Rows]:
         """Run some commands in order, and yield the rows of each."""
@@ -63,8 +78,40 @@ class DjangoLender:
                 cursor.execute(_text(pieces) if values else pieces[0], values or None)
                 yield cursor.fetchall() if cursor.description else []
 
+    def after_commit(
+        self, key: object, note: Callable[[int], None], total: int, recount: Callable[[], int]
+    ) -> bool:
+        """Have a sum noted after a commit. Django misses savepoints that are set by hand."""
+        connection = self._connection
+        if any(getattr(hook[1], "key", None) is key for hook in connection.run_on_commit):
+            return False
+
+        def hook() -> None:
+            with suppress(Failure):  # the commit has succeeded all the same
+                note(recount())
+
+        vars(hook)["key"] = key
+        # A test may count the hooks, or run them without a commit.
+        if not any(block._from_testcase for block in connection.atomic_blocks):
+            connection.on_commit(hook)
+        return True
+
     def has_written(self, rows: Mapping[MappedTable, Mapping[RowId, bool]]) -> None:
         """Do nothing, since Django keeps no objects."""
+
+
+def _fail_at_exit(connection: Any) -> None:
+    """Let the outermost block raise. Django would silently roll back its earlier calls."""
+
+    def rollback() -> None:
+        is_raising = sys.exception() is not None
+        del connection.rollback
+        with suppress(_db.Error):
+            connection.rollback()
+        if not is_raising:
+            raise ServiceError(_LOST)
+
+    connection.rollback = rollback
 
 
 @lru_cache(maxsize=4096)

@@ -5,17 +5,20 @@ An asynchronous one is used through its `run_sync`, which gives the synchronous 
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Callable, Collection, Hashable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
-from functools import lru_cache
+from functools import lru_cache, partial
 from importlib import import_module
 from typing import Any, Final, TypeVar
+from weakref import WeakKeyDictionary
 
 from accordant_runtime.services.mapping.declared import Tables
 from accordant_runtime.services.mapping.layout import MappedTable, RowId
 from accordant_runtime.services.mapping.locking.borrowed import Command, Rows
+from accordant_runtime.services.mapping.locking.sqlalchemy_commits import Outcome, outcome_of
 from accordant_runtime.services.mapping.models import Misfit
-from accordant_runtime.services.mapping.sqlalchemy_tables import table_of
+from accordant_runtime.services.mapping.sqlalchemy_tables import mappers_of, table_of
 
 T = TypeVar("T")
 
@@ -25,6 +28,9 @@ _SYNCHRONOUS: Final = (_orm.Session, _orm.scoped_session, _sql.Connection, _sql.
 _ASYNCHRONOUS: Final = ("AsyncSession", "async_scoped_session", "AsyncConnection", "AsyncEngine")
 _IN_SAVEPOINTS: Final = "accordant.in_savepoints"
 """The key in a session's `info` of the tables that calls have written inside its savepoints."""
+
+_turns: Final = WeakKeyDictionary[Any, asyncio.Lock]()
+"""The calls on an asynchronous session or connection take turns."""
 
 
 def is_async(source: object) -> bool | None:
@@ -44,12 +50,15 @@ def lend(source: Any, tables: Tables, work: Callable[[SQLAlchemyLender], T]) -> 
 
 
 async def lend_async(source: Any, tables: Tables, work: Callable[[SQLAlchemyLender], T]) -> T:
-    """Like `lend`, for an asynchronous source."""
+    """Like `lend`, for an asynchronous source. Calls on the same one take turns."""
     if hasattr(source, "dispose"):  # an engine
         async with source.begin() as connection:
             return await lend_async(connection, tables, work)
     present = source() if callable(source) else source
-    result: T = await present.run_sync(lambda own: work(SQLAlchemyLender(own, tables, eager=True)))
+    async with _turns.setdefault(present, asyncio.Lock()):
+        result: T = await present.run_sync(
+            lambda own: work(SQLAlchemyLender(own, tables, eager=True))
+        )
     return result
 
 
@@ -60,20 +69,20 @@ class SQLAlchemyLender:
     """
 
     def __init__(self, source: Any, tables: Tables, *, eager: bool = False) -> None:
-        model = next(iter(tables.variables.values())).model
-        table = table_of(model)
+        models = [rows.model for rows in tables.variables.values()]
         self._eager = eager
         self._session = source if isinstance(source, _orm.Session) else None
         if self._session is not None:
+            bind = _bind_of(source, models)
             source.flush()
-            source = source.connection({"clause": table} if model is table else {"mapper": model})
+            source = source.connection({"bind": bind})
         self._connection = source
         if source.dialect.name not in ("sqlite", "postgresql"):
             raise Misfit("its tables must be in PostgreSQL or SQLite")
         self._schemas = source.get_execution_options().get("schema_translate_map") or {}
         self.key: Hashable = (source.dialect, *self._schemas.items())
         self.is_sqlite: bool = source.dialect.name == "sqlite"
-        self.table = str(table.name)
+        self.table = str(table_of(models[0]).name)
         self.error: Exception | None = None
 
     @property
@@ -99,6 +108,7 @@ class SQLAlchemyLender:
             is_open = self.driver.in_transaction
         else:
             is_open = not commits_itself or _has_begun(connection)
+        self._outcome = outcome_of(connection) if is_open or not commits_itself else Outcome()
         if not is_open:
             # Python's sqlite3 begins only at a write. Until then, releasing a savepoint commits.
             connection.exec_driver_sql("BEGIN IMMEDIATE" if self.is_sqlite else "BEGIN")
@@ -109,6 +119,7 @@ class SQLAlchemyLender:
         try:
             yield
             connection.exec_driver_sql("COMMIT")
+            self._outcome.has_committed()
         except BaseException:
             with suppress(_sql.exc.SQLAlchemyError):  # the transaction or the connection has ended
                 connection.exec_driver_sql("ROLLBACK")
@@ -120,6 +131,13 @@ class SQLAlchemyLender:
             named = {f"value{at}": value for at, value in enumerate(values)}
             result = self._connection.execute(_statement(pieces), named)
             yield result.all() if result.returns_rows else []
+
+    def after_commit(
+        self, key: object, note: Callable[[int], None], total: int, recount: Callable[[], int]
+    ) -> bool:
+        """Have a sum noted if the transaction commits, unless a part of it is rolled back first."""
+        hook = partial(note, total)
+        return self._outcome.hooks.setdefault(key, hook) is hook
 
     def has_written(self, rows: Mapping[MappedTable, Mapping[RowId, bool]]) -> None:
         """Expire the session's objects for those rows, and its relationships to their tables."""
@@ -144,6 +162,20 @@ class SQLAlchemyLender:
                 session.refresh(instance, stale)
             else:
                 session.expire(instance, stale)
+
+
+def _bind_of(session: Any, models: Sequence[Any]) -> Any:
+    """Return the engine or the connection that a session has for some models. Raises `Misfit`."""
+    binds = set()
+    for table in map(table_of, models):
+        by_class = {session.get_bind(mapper=mapper) for mapper in mappers_of(table)}
+        binds |= by_class or {session.get_bind(clause=table)}
+    if len(binds) > 1:
+        raise Misfit(
+            "the session binds its models to several engines, and one transaction cannot span "
+            "those; bind them to one, or use a service for each"
+        )
+    return binds.pop()
 
 
 def _has_begun(connection: Any) -> bool:

@@ -1,0 +1,211 @@
+"""The write guard for Django, which has no signal that could change or stop every statement.
+
+`save` writes all columns. It leaves out the mapped ones here, and raises if the application has
+changed one of them: if its value is neither the one that the object has loaded, nor the stored one.
+Any other statement raises if it would set a mapped column of a row, or delete a row.
+
+The historical models of migrations are not guarded.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Callable, Collection, Iterable
+from datetime import date, time, timedelta
+from decimal import Decimal
+from functools import wraps
+from importlib import import_module
+from typing import Any, Final
+from uuid import UUID
+
+from accordant_runtime.services.mapping.write_guard import Guard, check_update
+
+_models: Final[Any] = import_module("django.db.models")
+_compilers: Final[Any] = import_module("django.db.models.sql.compiler")
+
+_IMMUTABLE: Final = (type(None), int, float, str, bytes, Decimal, date, time, timedelta, UUID)
+"""Any other value may have been changed in place, so only the stored one is compared with it."""
+
+_guards: Final[dict[str, dict[tuple[str, str], Guard]]] = {}
+"""By the name of the table, and then by service and variable."""
+_mapped: Final[dict[type, list[Any]]] = {}
+"""The guarded fields of each model that has been used."""
+
+
+def column_names(model: Any, given: Collection[object]) -> list[str]:
+    """Return the columns of the primary key and of some fields, attributes or names."""
+    named = [getattr(one, "field", one) for one in given]
+    return [
+        field.column
+        for field in model._meta.concrete_model._meta.local_concrete_fields
+        if field.primary_key or any(one in (field, field.name, field.attname) for one in named)
+    ]
+
+
+def add(model: Any, guard: Guard) -> None:
+    """Guard a model's table."""
+    _guards.setdefault(model._meta.db_table, {})[guard.service, guard.variable] = guard
+    _mapped.clear()
+
+
+def _guards_of(model: Any, alias: str | None = None) -> list[Guard]:
+    found = _guards.get(model._meta.db_table)
+    if not found or model.__module__ == "__fake__":
+        return []
+    return [one for one in found.values() if not alias or one.tables.database in (None, alias)]
+
+
+def _mapped_fields(model: Any) -> list[Any]:
+    if (fields := _mapped.get(model)) is None:
+        fields = _mapped[model] = [
+            field
+            for field in model._meta.concrete_fields
+            if any(field.column in guard.columns for guard in _guards_of(field.model))
+        ]
+    return fields
+
+
+def _remember(instance: Any, names: Collection[str] | None = None) -> None:
+    """Note the values that an object has got from the database, or has stored, in some fields."""
+    if fields := _mapped_fields(type(instance)):
+        values = vars(instance)
+        instance._state.accordant_loaded = _loaded(instance) | {
+            field.attname: values[field.attname]
+            for field in fields
+            if field.attname in values
+            and (names is None or field.name in names or field.attname in names)
+            and isinstance(values[field.attname], _IMMUTABLE)
+        }
+
+
+def _loaded(instance: Any) -> dict[str, object]:
+    return getattr(instance._state, "accordant_loaded", {})
+
+
+def _are_same(field: Any, value: object, other: object) -> bool:
+    if hasattr(value, "resolve_expression"):
+        return False
+    if isinstance(field, _models.JSONField):  # which keeps 1 and True apart
+        text = json.JSONEncoder if field.encoder is None else field.encoder
+        return bool(text(sort_keys=True).encode(value) == text(sort_keys=True).encode(other))
+    return bool(value == other or field.get_prep_value(value) == field.get_prep_value(other))
+
+
+def _around(owner: Any, name: str) -> Callable[[Callable[..., Any]], None]:
+    """Replace a method by a function, which gets the original as its first argument."""
+
+    def replace(function: Callable[..., Any]) -> None:
+        bound = getattr(owner, name)
+        original = getattr(bound, "__func__", bound)
+
+        @wraps(original)
+        def method(*arguments: Any, **options: Any) -> Any:
+            return function(original, *arguments, **options)
+
+        setattr(owner, name, method if original is bound else classmethod(method))
+
+    return replace
+
+
+@_around(_models.Model, "from_db")
+def _from_db(load: Any, *arguments: Any, **options: Any) -> Any:
+    instance = load(*arguments, **options)
+    _remember(instance)
+    return instance
+
+
+@_around(_models.Model, "refresh_from_db")
+def _refresh(
+    refresh: Any, instance: Any, using: Any = None, fields: Any = None, *more: Any, **options: Any
+) -> None:
+    refresh(instance, using, fields, *more, **options)
+    _remember(instance, fields)
+
+
+@_around(_models.Model, "save_base")
+def _save(save: Any, instance: Any, *arguments: Any, **options: Any) -> None:
+    is_new = instance._state.adding or instance.pk is None
+    save(instance, *arguments, **options)
+    if is_new:
+        _remember(instance)
+
+
+@_around(_models.Model, "_do_update")
+def _update_row(
+    update: Any, instance: Any, rows: Any, alias: str, key: Any, values: Any, named: Any, *more: Any
+) -> Any:
+    """`named` is the argument `update_fields`. A false result makes Django insert the row."""
+    table = rows.model._meta.db_table
+    guards = [guard for guard in _guards_of(rows.model, alias) if guard.forbids("update")]
+    if not guards:
+        return update(instance, rows, alias, key, values, named, *more)
+    mapped = {column for guard in guards for column in guard.columns}
+    loaded = _loaded(instance)
+    is_same_row = instance._state.db == alias and all(
+        loaded.get(field.attname) == getattr(instance, field.attname)
+        for field in _mapped_fields(type(instance))
+        if field.primary_key
+    )
+    if named is not None or instance._state.adding or not is_same_row:
+        loaded = {}
+    assigned = {
+        field: value
+        for field, _, value in values
+        if field.column in mapped
+        and not (field.attname in loaded and _are_same(field, value, loaded[field.attname]))
+    }
+    updated = None
+    stored = rows.filter(pk=key).values_list(*(field.attname for field in assigned))
+    for row in stored if assigned else [()]:
+        pairs = zip(assigned.items(), row, strict=True)
+        changed = [field.column for (field, new), old in pairs if not _are_same(field, new, old)]
+        check_update(guards, table, changed)
+        others = [value for value in values if value[0].column not in mapped]
+        updated = update(instance, rows, alias, key, others, named, *more)
+    was_stored = is_same_row or not _loaded(instance)
+    if not updated and was_stored and not instance._state.adding:
+        raise guards[0].revival_error(table)
+    return updated
+
+
+def _has_rows(compiler: Any) -> bool:
+    """Django also sends statements for no row, as in a cascade. Those must not meet a new one."""
+    if compiler.query.chain(_models.sql.Query).has_results(compiler.using):
+        return True
+    compiler.query.set_empty()
+    return False
+
+
+def _columns(fields: Iterable[Any]) -> set[str]:
+    return {field.column for field in fields}
+
+
+@_around(_compilers.SQLUpdateCompiler, "execute_sql")
+def _update(execute: Any, compiler: Any, *arguments: Any, **options: Any) -> Any:
+    model = compiler.query.model
+    columns = _columns(field for field, _, _ in compiler.query.values)
+    guards = [
+        guard
+        for guard in _guards_of(model, compiler.using)
+        if guard.forbids("update") and not columns.isdisjoint(guard.columns)
+    ]
+    if guards and _has_rows(compiler):
+        check_update(guards, model._meta.db_table, columns)
+    return execute(compiler, *arguments, **options)
+
+
+@_around(_compilers.SQLInsertCompiler, "execute_sql")
+def _upsert(execute: Any, compiler: Any, *arguments: Any, **options: Any) -> Any:
+    model = compiler.query.model
+    columns = _columns(compiler.query.update_fields)
+    check_update(_guards_of(model, compiler.using), model._meta.db_table, columns)
+    return execute(compiler, *arguments, **options)
+
+
+@_around(_compilers.SQLDeleteCompiler, "execute_sql")
+def _delete(execute: Any, compiler: Any, *arguments: Any, **options: Any) -> Any:
+    model = compiler.query.model
+    for guard in _guards_of(model, compiler.using):
+        if guard.forbids("delete") and _has_rows(compiler):
+            raise guard.delete_error(model._meta.db_table)
+    return execute(compiler, *arguments, **options)
