@@ -119,4 +119,5 @@ def test_ticks_are_offered_with_their_readings(step: object, work: Path) -> None
     result = step("acquire", "ask", "9900.9901", "save late", spec="lease.accord", size="Client=1")
     assert (result.code, result.err) == (0, "")
     assert "9900.9901 ms pass, until s1.now = 10000.000001, c1.now = 9801.980199" in result.out
-    assert (work / "lease.accord").read_text().endswith("    ...\n    expect true\n")
+    assert "a scenario does not say how much time passes" in result.out
+    assert "expect true" not in (work / "lease.accord").read_text()

@@ -137,7 +137,23 @@ class Tab:
         """Click the first element with a text, and wait for the explorer's answer, if any."""
         found = f"{_all(selector)}.find((e) => e.textContent.includes({json.dumps(text)}))"
         self.value(f"{found}.click()")
+        self.settle()
+
+    def settle(self) -> None:
         self.wait("!document.querySelector('[aria-busy]')")
+
+    def press(self, key: str) -> None:
+        """Press a key as the keyboard does, so that it also has its default action."""
+        code = {"Tab": 9, "Enter": 13, "Escape": 27, " ": 32, "ArrowLeft": 37, "ArrowDown": 40}[key]
+        event = {"key": key, "windowsVirtualKeyCode": code}
+        text = {"Enter": "\r", " ": " "}.get(key, "")
+        self.call("Input.dispatchKeyEvent", type="keyDown", text=text, **event)
+        self.call("Input.dispatchKeyEvent", type="keyUp", **event)
+        self.settle()
+
+    def box(self, element: str) -> dict[str, float]:
+        """Return where the element of an expression is in the window."""
+        return self.value(f"{element}.getBoundingClientRect().toJSON()")
 
 
 def _all(selector: str) -> str:

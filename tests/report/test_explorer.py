@@ -86,7 +86,7 @@ def test_a_counterexample_is_varied_and_saved_in_the_browser(tmp_path):
 
         tab.value("document.querySelector('.save input').value = '../<b>'")
         tab.click(".save button", "schedule")
-        assert tab.texts(".answer") == ["a schedule needs a name, such as `two_leaders`"]
+        assert "a lower-case letter, and then" in tab.texts(".answer")[0]
         tab.click(".save button", "Reset")
         assert tab.texts(".ending p")[0] == "exclusive is false here"
     assert_accepted("spec.accord", "explored", "violation: property `exclusive`")

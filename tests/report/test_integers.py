@@ -66,11 +66,14 @@ def test_text_lists_the_entries_that_change() -> None:
         f"  1. n1: on request Put(10, {LARGE})",
         f"       n1.stock[10] = {LARGE + 1}",
         "       n1.used = {10}",
+        f"       output Has({LARGE + 1}) at n1",
         f"  2. n1: on request Put(10, -{LARGE})",
         "       n1.stock[10] = 1",
+        "       output Has(1) at n1",
         "  3. n1: on request Put(-7, -3)",
         "       n1.stock[-7] = -2",
         "       n1.used = {-7, 10}",
+        "       output Has(-2) at n1",
     ]
 
 

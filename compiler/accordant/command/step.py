@@ -8,7 +8,12 @@ from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
 
 from accordant.command.console import Silent, color, progress
-from accordant.describe.counterexamples.executions import shown_steps, trace_diagram, trace_text
+from accordant.describe.counterexamples.executions import (
+    other_outputs,
+    shown_steps,
+    trace_diagram,
+    trace_text,
+)
 from accordant.describe.counterexamples.states import Painter, added, changes
 from accordant.describe.proofs.verify import lasso_of
 from accordant.describe.stepping import beginning
@@ -86,7 +91,7 @@ class _Session:
         trace = self.path.trace
         self.plain = Painter(self.model, trace.states[0], trace.named, plain=True)
         self.commands: Mapping[str, Callable[[list[str]], None]] = {
-            "all": lambda _: self._list(self.path.offers, all_=True),
+            "all": lambda _: self._list(self._offers, all_=True),
             "back": self._back,
             "state": lambda _: self._state(),
             "properties": lambda _: self._properties(),
@@ -96,6 +101,10 @@ class _Session:
             "schedule": lambda words: print(stepper.save_schedule(" ".join(words))),
             "help": lambda _: print(HELP, end=""),
         }
+
+    @property
+    def _offers(self) -> list[Offer]:
+        return [offer for _, offer in self.stepper.offers]
 
     def begin(self) -> None:
         """Say what there is, and offer the first steps."""
@@ -110,12 +119,12 @@ class _Session:
         if self.path.trace.steps or self.stepper.refutation:
             self._verdict()
         print("choose a step by its number or by words from it; `help` lists the commands")
-        self._list(self.path.offers)
+        self._list(self._offers)
 
     def obey(self, words: list[str]) -> None:
         """Do what a line says. What can't be done is told, and changes nothing."""
         if not words:
-            self._list(self.path.offers)
+            self._list(self._offers)
         elif words[0] in self.commands:
             try:
                 self.commands[words[0]](words[1:])
@@ -128,7 +137,7 @@ class _Session:
 
     def _list(self, offers: list[Offer], *, all_: bool = False) -> None:
         """List steps by their numbers among all that are offered."""
-        numbers = {id(offer): n for n, offer in enumerate(self.path.offers, 1)}
+        numbers = {id(offer): n for n, offer in enumerate(self._offers, 1)}
         telling = offers if all_ else [offer for offer in offers if self.path.changes(offer)]
         shown = telling if all_ else telling[:_SHOWN]
         for offer in shown:
@@ -142,7 +151,7 @@ class _Session:
             print("       no step is enabled")
 
     def _choose(self, words: list[str]) -> None:
-        offers = self.path.offers
+        offers = self._offers
         if len(words) == 1 and words[0].isdecimal():
             number = int(words[0])
             if not 1 <= number <= len(offers):
@@ -161,7 +170,8 @@ class _Session:
             print(f"no step matches `{' '.join(words)}`; `help` lists the commands")
 
     def _take(self, offer: Offer) -> None:
-        before, text = self.plain.picture(self.path.trace.states[-1]), self._text(offer)
+        state, text = self.path.trace.states[-1], self._text(offer)
+        before = self.plain.picture(state)
         number = len(self.path.trace.steps) + 1
         self.path.take(offer)
         after = self.plain.picture(offer.after)
@@ -172,10 +182,11 @@ class _Session:
         print(f"{number}. {text}")
         for change in (c for c in changes(before, after) if not self.plain.of_task(c.place)):
             print(f"     {change}  (was {change.before})")
-        for record in added(before, after):
+        records = added(before, after)
+        for record in (*records, *other_outputs(self.plain, offer.step, state, records)):
             print(f"     {record}")
         self._verdict()
-        self._list(self.path.offers)
+        self._list(self._offers)
 
     def _back(self, words: list[str]) -> None:
         if words and not words[0].isdecimal():
@@ -188,7 +199,7 @@ class _Session:
             self.path.take(Offer(step, after))
         left = plural(len(shown_steps(self.model, self.path.trace)), "step")
         print(f"{plural(count, 'step')} back, {left} left")
-        self._list(self.path.offers)
+        self._list(self._offers)
 
     # --- the state --------------------------------------------------------------------------
 

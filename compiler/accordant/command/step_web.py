@@ -17,6 +17,7 @@ import msgspec
 
 from accordant.describe.counterexamples.executions import Shown, shown_steps
 from accordant.describe.stepping import beginning, claims_at, drawn
+from accordant.diagnostics import SpecError
 from accordant.errors import UsageError
 from accordant.pipeline.stepping import Stepper
 from accordant.report.html.document import Document, Part, Position, Spec
@@ -45,14 +46,28 @@ class Explorer:
     """One path. Looking at an earlier state keeps the later steps; taking a step replaces them."""
 
     def __init__(self, stepper: Stepper) -> None:
+        self._revision, self._notice = 0, ""
+        self._shown: list[Shown] = []
+        self._begin(stepper)
+
+    def _begin(self, stepper: Stepper) -> None:
         self._stepper, self._path = stepper, stepper.path
         self._first = self._whole = stepper.path.with_starts
-        self._revision = 0
-        self._shown: list[Shown] = []
         self._open_whole()
 
+    def _reread(self) -> str:
+        """Start again with the spec as it is now. Return what to say about that."""
+        file = self._stepper.source.path
+        try:
+            self._begin(self._stepper.reopened())
+        except (SpecError, UsageError) as error:
+            return f"{error}\nThis page still has {file} as it was before the edit."
+        self._revision += 1
+        return f"{file} was edited, so the path begins again."
+
     def page(self) -> str:
-        """Return the page, which asks for the path when it has loaded."""
+        """Return the page for the spec as it is now. It asks for the path when it has loaded."""
+        self._notice = self._reread() if self._stepper.is_outdated else ""
         stepper = self._stepper
         elements = stepper.painter.elements(self._first.states[0])
         elements += (f"{name} = {value}" for name, value in self._first.parameters)
@@ -67,19 +82,26 @@ class Explorer:
 
     def answer(self, request: Request) -> Position:
         """Carry out a request. One that fails changes nothing, and its answer says why."""
+        position, self._notice = self._answer(request), ""
+        if not self._stepper.is_outdated:
+            return position
+        edited = f"{self._stepper.source.path} was edited; Reset reads it again."
+        return replace(position, message=position.message or edited, outdated=True)
+
+    def _answer(self, request: Request) -> Position:
         path, stepper = self._path, self._stepper
         if request.do == "reset":
             self._whole, self._revision = self._first, self._revision + 1
         if request.do in ("open", "reset"):
-            return self._end()
+            return replace(self._end(), message=self._notice)
         if request.revision != self._revision or not 0 <= request.at <= len(self._shown):
             return replace(self._end(), message="The path was changed in another window.")
         path.open(beginning(stepper.model, self._whole, self._shown[: request.at]))
         try:
             if request.do == "take":
-                if not 0 <= request.offer < len(path.offers):
+                if not 0 <= request.offer < len(offers := stepper.offers):
                     raise UsageError("there is no such step")
-                path.take(path.offers[request.offer])
+                path.take(offers[request.offer][1])
                 self._whole, self._revision = path.trace, self._revision + 1
                 return self._end()
             save = {"scenario": stepper.save_scenario, "schedule": stepper.save_schedule}
@@ -101,10 +123,10 @@ class Explorer:
         return replace(self._here(len(self._shown)), execution=drawn(self._path, self._found))
 
     def _here(self, at: int) -> Position:
-        path = self._path
-        offers = tuple(map(self._stepper.text, path.offers))
-        changing = sum(map(path.changes, path.offers))
-        return Position(self._revision, at, (*claims_at(path),), offers, changing)
+        path, offers = self._path, self._stepper.offers
+        texts = tuple(text for text, _ in offers)
+        changing = sum(path.changes(offer) for _, offer in offers)
+        return Position(self._revision, at, (*claims_at(path),), texts, changing)
 
 
 class _Server(ThreadingHTTPServer):

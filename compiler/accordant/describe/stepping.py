@@ -9,7 +9,7 @@ from itertools import product
 from msgspec import convert, structs
 
 from accordant.describe import common
-from accordant.describe.counterexamples.executions import Shown, trace_data
+from accordant.describe.counterexamples.executions import Shown, shown_steps, trace_data
 from accordant.describe.counterexamples.relevant import witness
 from accordant.describe.counterexamples.variables import written_instance
 from accordant.describe.proofs.graph import claim_text
@@ -31,7 +31,7 @@ def drawn(path: Path, found: Reachable | None) -> page.Execution:
     model, trace = path.model, path.trace
     data = convert(trace_data(model, trace, found), Execution)
     handlers = handlers_of([Action(one.name, common.place(one.span)) for one in model.actions])
-    broken = path.broken()
+    broken, marks = path.broken(), tuple(_breaks(path, found))
     if found is not None and any(one.name == found.name for one in model.scenarios):
         found = None
     if found is None and broken:
@@ -39,6 +39,7 @@ def drawn(path: Path, found: Reachable | None) -> page.Execution:
         found = Reachable(first, trace)
     why = None if found is None else witness(model, found)
     shown = execution(data, handlers, title="The path", tone="plain", witness=why)
+    shown = replace(shown, marks=(*shown.marks, *marks))
     if found is not None and found.endless is not None:
         return with_lasso(shown, lasso_of(model, found, found.endless))
     if found is not None and any(one.name == found.name for one in model.linearizabilities):
@@ -47,6 +48,18 @@ def drawn(path: Path, found: Reachable | None) -> page.Execution:
         return shown
     verdict = "is false here" if found.name in broken else "is unreachable from this state"
     return replace(shown, ending=f"{found.name} {verdict}", ending_lines=lines_of(why.place))
+
+
+def _breaks(path: Path, found: Reachable | None) -> Iterator[tuple[int, str]]:
+    """Yield a mark for each step at which claims break, unless the ending says the same."""
+    shown = shown_steps(path.model, path.trace, found)
+    numbers = {index + 1: n for n, step in enumerate(shown, 1) for index in step.steps}
+    before = frozenset[str]()
+    for count in range(len(path.trace.states)):
+        now, number = path.broken(count), numbers.get(count, 0)
+        if now - before and (number < len(shown) or len(now) > 1):
+            yield number, f"✗ violated here: {', '.join(sorted(now - before))}"
+        before = now
 
 
 def beginning(model: Model, trace: Trace, shown: Sequence[Shown]) -> Trace:

@@ -7,6 +7,7 @@ the generated code: of several handlers that accept an event, only the first tak
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
+from copy import copy
 from dataclasses import dataclass
 from itertools import islice
 
@@ -120,8 +121,10 @@ class Path:
         return self._offers
 
     def changes(self, offer: Offer) -> bool:
-        """Whether a step leads to another state."""
-        return offer.after.fingerprint() != self._states[-1].fingerprint()
+        """Whether a step leads to another state, or outputs something."""
+        step, state = offer.step, self._states[-1]
+        outputs = self._machine.outputs(step.action, state, step.arguments)
+        return offer.after.fingerprint() != state.fingerprint() or any(outputs)
 
     def take(self, offer: Offer) -> None:
         """Take a step that was offered."""
@@ -137,9 +140,17 @@ class Path:
             self._offers = None
         return count
 
-    def broken(self) -> frozenset[str]:
-        """Return what does not hold: properties, and assertions of the last step."""
+    def instead_of(self, index: int) -> list[Offer]:
+        """Return the steps that were on offer when the one with this index was taken."""
+        earlier = copy(self)
+        earlier.open(self.trace, index)
+        return earlier.offers
+
+    def broken(self, count: int | None = None) -> frozenset[str]:
+        """Return the properties and assertions that fail after `count` steps, or after all."""
         trace = self.trace
+        if count is not None:
+            trace = replace(trace, states=trace.states[: count + 1], steps=trace.steps[:count])
         found = violations(self.model, trace)
         return frozenset(name for name in found if is_broken(self.model, name, trace))
 

@@ -4,21 +4,24 @@ from __future__ import annotations
 
 import pathlib
 import re
+from itertools import zip_longest
+
+from msgspec import structs
 
 from accordant import library
 from accordant.describe.common import command
 from accordant.describe.counterexamples.clocks import readings
 from accordant.describe.counterexamples.executions import describe_step
-from accordant.describe.counterexamples.scenario import scenario_text
+from accordant.describe.counterexamples.scenario import scenario_text, transcript
 from accordant.describe.counterexamples.states import Painter
 from accordant.diagnostics import Code, Source, SpecError
 from accordant.errors import UsageError
 from accordant.frontend import Compiled, compile_file, compile_source, demanding
 from accordant.model.claims import names_of
-from accordant.model.system import Ticked
+from accordant.model.system import Model, Started, Ticked
 from accordant.modelcheck.interactive import NoInstance, Offer, Path, small_scope
 from accordant.modelcheck.linearizability.check import decide_scenario
-from accordant.modelcheck.scenarios.check import decide
+from accordant.modelcheck.scenarios.check import decide, is_late
 from accordant.options.kinds import sizes_of
 from accordant.options.settings import VerifySettings
 from accordant.pipeline.calls import Call
@@ -26,9 +29,10 @@ from accordant.pipeline.files.overwriting import schedule_path
 from accordant.pipeline.files.saved_executions import write_file
 from accordant.pipeline.files.spec_file import replace_text
 from accordant.pipeline.sizes import instance_sizes
+from accordant.syntax import load
 from accordant.verdict import FactResult, PropertyResult, Reachable, Result, ScenarioResult
 
-_CHECKING = 10.0
+_CHECKING = 5.0
 """The time limit, in seconds, for checking that a new scenario happens."""
 
 
@@ -37,7 +41,7 @@ class Stepper:
 
     def __init__(self, file: pathlib.Path, size: str, claim: str | None, call: Call) -> None:
         """Start in an initial state, or after a counterexample to `claim` ("" for any claim)."""
-        one = compile_file(file)
+        one, self._size, self._claim = compile_file(file), size, claim
         self.source, self.one = one.source, demanding(one, [claim or ""])
         self.model = model = self.one.model
         sizes = instance_sizes(size, model)
@@ -47,6 +51,8 @@ class Stepper:
         except NoInstance as error:
             raise UsageError(f"--size: {error}") from None
         self.painter = Painter(model, self.path.trace.states[0], self.path.trace.named)
+        self._listed: list[Offer] | None = None
+        self._offers: list[tuple[str, Offer]] = []
 
     @property
     def refutation(self) -> Reachable | None:
@@ -63,33 +69,108 @@ class Stepper:
         clocks = readings(self.model, offer.after, self.painter.naming)
         return f"{text}, until {', '.join(f'{place} = {value}' for place, value in clocks)}"
 
+    @property
+    def offers(self) -> list[tuple[str, Offer]]:
+        """The enabled steps in words. Of those that read and end alike there is one."""
+        if self._listed is not self.path.offers:
+            found: dict[object, tuple[str, Offer]] = {}
+            for offer in self.path.offers:
+                text = self.text(offer)
+                found.setdefault((text, offer.after.fingerprint()), (text, offer))
+            self._listed, self._offers = self.path.offers, [*found.values()]
+        return self._offers
+
+    @property
+    def is_outdated(self) -> bool:
+        """Whether the spec, or a file that it imports, was edited since it was read."""
+        try:
+            return any(
+                load(source.path).text != source.text
+                for source in (self.source, *self.one.protocol.imports)
+            )
+        except SpecError:
+            return True
+
+    def reopened(self) -> Stepper:
+        """Read the spec again. If it has no such counterexample now, start in an initial state."""
+        file = pathlib.Path(self.source.path)
+        try:
+            return Stepper(file, self._size, self._claim, Call())
+        except _NoCounterexample:
+            fresh = Stepper(file, self._size, None, Call())
+            fresh._claim = self._claim
+            return fresh
+
     def scenario(self, name: str) -> tuple[str, str]:
-        """Return the path as a scenario, after a warning if it fails; and the spec with it."""
+        """Return the path as a scenario, and the spec with it.
+
+        Raises `UsageError` unless the execution that `verify` finds for it is the path.
+        """
         self._check("scenario", name)
-        broken, problem = self.path.broken(), ""
+        broken = self.path.broken()
         violated = next((p.name for p in self.model.properties if p.name in broken), None)
         if found := self.refutation:
             checked = (one.name for one in self.model.linearizabilities)
             violated = violated or next((n for n in checked if n == found.name), None)
+        # A violation may not imply the path's choices, which a formula can do.
+        for expected in dict.fromkeys((violated, None)):
+            text, whole, model = self._written(name, violated, expected)
+            if text.endswith("expect true\n"):
+                problem = "it has no effect that a scenario could expect"
+            elif not (problem := self._deviation(model, name, expected)):
+                return text, whole
+        raise UsageError(
+            f"this path cannot be written as a scenario: {problem}\n"
+            "nothing was written; a schedule can keep the exact choices and times"
+        )
+
+    def _written(
+        self, name: str, violated: str | None, expected: str | None
+    ) -> tuple[str, str, Model]:
+        """Return the path as a scenario, the spec with it, and the model of that."""
         for mark in ("", "_"):
-            text = scenario_text(self.model, self.path.trace, name, violated, mark)
+            path = self.path
+            text = scenario_text(self.model, path.trace, name, expected, mark, path.instead_of)
+            if violated != expected:
+                text = f"# A bug, which violates {violated}. Delete this once it is fixed.\n{text}"
             whole = f"{self.source.text.rstrip()}\n\n{text}"
             try:
-                model = compile_source(Source(self.source.path, whole)).model
+                return text, whole, compile_source(Source(self.source.path, whole)).model
             except SpecError as error:
-                problem = error.diagnostics[0].message
-                if error.diagnostics[0].code is Code.SHADOWED_NAME:
-                    continue
-                break
-            scenario = next(s for s in model.scenarios if s.name == name)
-            if claim := next((c for c in model.linearizabilities if c.name == violated), None):
-                result = decide_scenario(model, claim, scenario, _CHECKING)
-            else:
+                problem = error.diagnostics[0]
+                if problem.code is not Code.SHADOWED_NAME:
+                    break
+        raise UsageError(f"this path cannot be written as a scenario: {problem.message}")
+
+    def _deviation(self, model: Model, name: str, violated: str | None) -> str:
+        """Return why the execution that is found for a scenario is not the path, if it is not."""
+        scenario = next(s for s in model.scenarios if s.name == name)
+        if claim := next((c for c in model.linearizabilities if c.name == violated), None):
+            verdict = decide_scenario(model, claim, scenario, _CHECKING).verdict
+        else:
+            # Novelty search comes last, so `verify` would first spend all its time on a late one.
+            result = decide(model, scenario, _CHECKING, like=self.path.trace)
+            if result.status == "unknown" and not is_late(result):
                 result = decide(model, scenario, _CHECKING)
-            if not isinstance(result.verdict, Reachable):
-                text = f"the scenario could not be reproduced: {result.verdict.reason}\n{text}"
-            return text, whole
-        raise UsageError(f"this path cannot be written as a scenario: {problem}")
+            verdict = result.verdict
+        if not isinstance(verdict, Reachable):
+            return f"`verify` would not find it again ({verdict.reason})"
+        trace, own = verdict.trace, self.path.trace
+        # In a scenario, the nodes without a `start` line start first.
+        starts = [sum(isinstance(s.action.trigger, Started) for s in t.steps) for t in (trace, own)]
+        first = max(0, starts[0] - starts[1])
+        trace = structs.replace(trace, states=trace.states[first:], steps=trace.steps[first:])
+        steps = (
+            describe_step(self.painter, step, before)
+            for step, before in zip(own.steps, own.states, strict=False)
+            if not isinstance(step.action.trigger, Ticked)
+        )
+        both = zip_longest(transcript(model, trace), transcript(self.model, own), steps)
+        for theirs, ours, step in both:
+            if theirs != ours:
+                where = f"at `{step}`" if step else "after its end"
+                return f"`verify` would confirm another path, which differs {where}"
+        return ""
 
     def save_scenario(self, name: str) -> str:
         """Add the path to the spec as a scenario. Return a message."""
@@ -97,10 +178,14 @@ class Stepper:
         if place.is_relative_to(library.ROOT) and not place.is_relative_to(pathlib.Path.cwd()):
             name = place.relative_to(library.ROOT / "specs").with_suffix("").as_posix()
             raise UsageError(f"{name} is bundled; copy it first: accordant library --copy {name}")
+        if self.is_outdated:
+            raise UsageError(f"{self.source.path} was edited after this path began; not written")
         text, whole = self.scenario(name)
         replace_text(self.source, whole)
         self.source = Source(self.source.path, whole)
-        return f"{text}{self.source.path}: written{self._caveat('scenario')}"
+        timed = "\nnote: a scenario does not say how much time passes; a schedule does"
+        timed *= any(isinstance(step.action.trigger, Ticked) for step in self.path.trace.steps)
+        return f"{text}{self.source.path}: written{self._caveat('scenario')}{timed}"
 
     def save_schedule(self, name: str) -> str:
         """Write the path to `NAME.json`, as a schedule for generated code. Return a message.
@@ -136,7 +221,10 @@ class Stepper:
 
     def _check(self, kind: str, name: str) -> None:
         if not re.fullmatch(r"[a-z]\w{0,99}", name):
-            raise UsageError(f"a {kind} needs a name, such as `two_leaders`")
+            raise UsageError(
+                f"a {kind} needs a name such as `two_leaders`: a lower-case letter, and then up to "
+                "99 letters, digits or underscores"
+            )
         if not self.path.trace.steps:
             raise UsageError("no step was taken")
 
@@ -147,7 +235,9 @@ def _counterexample(one: Compiled, size: str, claim: str, call: Call) -> Reachab
     from accordant.prove.observer import Observer
 
     if claim and claim not in names_of(one.model):
-        raise UsageError(f"--counterexample: {one.model.name} has no claim or scenario `{claim}`")
+        raise _NoCounterexample(
+            f"--counterexample: {one.model.name} has no claim or scenario `{claim}`"
+        )
     sizes = tuple(sizes_of("--size", size).items())
     settings = VerifySettings(only=(claim,) if claim else (), infer=False, size=sizes)
 
@@ -162,7 +252,11 @@ def _counterexample(one: Compiled, size: str, claim: str, call: Call) -> Reachab
         report = report_on(one, settings, None, Observer(call.advance, stop_at_execution))
     except _Found as stopped:
         return stopped.execution
-    raise UsageError(f"--counterexample: none was found; the verdict is `{report.status}`")
+    raise _NoCounterexample(f"--counterexample: none was found; the verdict is `{report.status}`")
+
+
+class _NoCounterexample(UsageError):
+    """The spec has no execution to open."""
 
 
 class _Found(Exception):

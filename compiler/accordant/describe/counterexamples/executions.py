@@ -123,6 +123,7 @@ def shown_steps(model: Model, trace: Trace, found: Reachable | None = None) -> l
             before = painter.picture(_unsent(model, trace.states[index], step))
         after = painter.picture(trace.states[index + 1])
         changed, records = changes(before, after), added(before, after)
+        records += other_outputs(painter, step, trace.states[index], records)
         changed += (
             Change(f"{text.node}.{t}", "armed", "disarmed") for t in disarmed.get(index, ())
         )
@@ -152,6 +153,23 @@ def shown_steps(model: Model, trace: Trace, found: Reachable | None = None) -> l
         records = [record for part in parts for record in part.records]
         steps.append(Shown(entry.steps, text, entry.call, changed, told, records))
     return steps
+
+
+def other_outputs(
+    painter: Painter, step: Step, before: Structure, records: Sequence[str]
+) -> list[str]:
+    """Return the outputs of a step that its new `records` lack.
+
+    A state has only the outputs that some claim mentions, and each of them once.
+    """
+    model, found = painter.model, []
+    for name, row in machine(model).outputs(step.action, before, step.arguments):
+        if not any(record.startswith((f"output {name}(", f"output {name} ")) for record in records):
+            fields = next(layout.fields for layout in model.outputs if layout.name == name)
+            pairs = zip(fields, row, strict=True)
+            values = [value_text(model, field, value, painter.flat) for field, value in pairs]
+            found.append(f"output {call(name, values)} at {painter.node(step)}")
+    return found
 
 
 def _is_heard(model: Model, step: Step, before: Structure) -> bool:

@@ -3,34 +3,53 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from itertools import pairwise
+from typing import TypeAlias
 
 from accordant.describe.counterexamples.calls import CallEvent
 from accordant.describe.counterexamples.clocks import readings
-from accordant.describe.counterexamples.executions import StepText, describe_step
+from accordant.describe.counterexamples.executions import StepText, describe_step, other_outputs
 from accordant.describe.counterexamples.states import Painter, added, changes
 from accordant.finite.domains.naming import Naming
 from accordant.finite.structure import Structure
 from accordant.model.system import Model, Ticked
-from accordant.verdict import Trace
+from accordant.modelcheck.interactive import Offer
+from accordant.verdict import Step, Trace
 
 _TOO_LONG = re.compile(r"-?\b\d{19,}\b")
 _OPEN = re.compile(rf"(?:some )?(?:\{{[^{{}}]*\}}|{_TOO_LONG.pattern})")
 """What a scenario cannot spell: sets, and integers that are too long for a literal."""
 
+_NUMBER = re.compile(r"-?\b\d+")
+_SET = re.compile(r"(?<=\{)[^{}]*(?=\})")
 
-def scenario_text(model: Model, trace: Trace, name: str, broken: str | None, mark: str = "") -> str:
+_Effect: TypeAlias = tuple[str, str | None]
+"""A place with its new value, or a new record with None."""
+
+
+def scenario_text(
+    model: Model,
+    trace: Trace,
+    name: str,
+    broken: str | None,
+    mark: str = "",
+    instead_of: Callable[[int], Iterable[Offer]] = lambda _: (),
+) -> str:
     """Return a declaration that the execution fits.
 
     `broken`: the property that it violates, if that is what it is to show. `mark` is added to the
-    names of nodes and values, for specs that have something of such a name.
+    names of nodes and values, for specs that have something of such a name. `instead_of` gives the
+    other steps that were enabled at an index.
     """
-    painter = Painter(model, trace.states[0], trace.named, plain=True)
-    painter.naming = _names(model, trace.states[0], painter.naming, mark)
+    start = trace.states[0]
+    painter = Painter(model, start, trace.named, plain=True)
+    painter.naming = _names(model, start, painter.naming, mark)
+    painter.clocks = dict(readings(model, start, painter.naming))
     lines = [f"scenario {name}:"]
-    nodes = list(_nodes(model, trace.states[0], painter.naming))
-    given = [f"{', '.join(names)}: {role}" for role, names in nodes]
+    given = [f"{', '.join(names)}: {role}" for role, names in _nodes(model, start, painter.naming)]
     given += [f"{parameter} = {value}" for parameter, value in trace.parameters]
+    given += _constants(painter, start)
     if given:
         lines.append(f"    with {', '.join(given)}")
     steps: list[str] = []
@@ -46,14 +65,47 @@ def scenario_text(model: Model, trace: Trace, name: str, broken: str | None, mar
             steps.append(f"{made.caller}: {written} {event.kind}")
         elif not isinstance(step.action.trigger, Ticked):
             steps.append(_line(text))
-        elif steps[-1:] != ["..."]:
-            steps.append("...")
+    # Time may pass before any step. After the last one it needs `...`, which allows more.
+    if broken and trace.steps and isinstance(trace.steps[-1].action.trigger, Ticked):
+        steps.append("...")
     lines += [f"    {line}" for line in steps]
-    expected = f"violation of {broken}"
+    expected = [f"violation of {broken}"]
     if broken is None:
-        known = set(re.findall(r"\w+", "\n".join(lines)))
-        expected = " and ".join(_ending(model, trace, painter, known)) or "true"
-    return "\n".join([*lines, f"    expect {expected}"]) + "\n"
+        known = {*re.findall(r"\w+", "\n".join(lines)), *(sort.name for sort in model.singles)}
+        expected = _ending(painter, trace, known, instead_of) or ["true"]
+    joint = " and " if len(" and ".join(expected)) < 90 else "\n        and "
+    return "\n".join([*lines, f"    expect {joint.join(expected)}"]) + "\n"
+
+
+def transcript(model: Model, trace: Trace) -> list[list[str]]:
+    """Return each step with its choices and effects, without what a scenario cannot fix.
+
+    That is the names, so nodes and values are numbered as they appear. With clocks it is also the
+    passage of time, and so the numbers in effects.
+    """
+    painter, start = Painter(model, trace.states[0], plain=True), trace.states[0]
+    sorts = {name: s for (s, _), name in painter.naming.names.items() if model.sort(s.name).atomic}
+    numbers = {painter.naming(sort, start.carriers[sort][0]): "zero" for sort in model.orders}
+
+    def numbered(word: re.Match[str]) -> str:
+        if word[0] not in sorts:
+            return word[0]
+        return numbers.setdefault(word[0], f"{sorts[word[0]]}#{len(numbers)}")
+
+    def renamed(text: str) -> str:
+        text = re.sub(r"\w+", numbered, text)
+        return _SET.sub(lambda members: ", ".join(sorted(members[0].split(", "))), text)
+
+    steps = [
+        (step, before, after)
+        for step, (before, after) in zip(trace.steps, pairwise(trace.states), strict=True)
+        if not isinstance(step.action.trigger, Ticked)
+    ]
+    texts = [renamed(str(describe_step(painter, step, before))) for step, before, _ in steps]
+    effects = ([f"{what} {value}" for what, value in _effects(painter, *step)] for step in steps)
+    if painter.clocks:
+        effects = ([_NUMBER.sub("_", effect) for effect in own] for own in effects)
+    return [[text, *sorted(map(renamed, own))] for text, own in zip(texts, effects, strict=True)]
 
 
 def _names(model: Model, start: Structure, naming: Naming, mark: str) -> Naming:
@@ -87,11 +139,63 @@ def _line(step: StepText) -> str:
     return f"{step.node}: {_OPEN.sub('_', what)}{sender}"
 
 
-def _ending(model: Model, trace: Trace, painter: Painter, known: set[str]) -> Iterator[str]:
-    """Yield what the last step has changed, as formulas over names that are `known`."""
-    if not trace.steps:
-        return
-    before, after = (painter.picture(state) for state in trace.states[-2:])
+def _constants(painter: Painter, start: Structure) -> Iterator[str]:
+    """Yield the constants of nodes that `with` can set."""
+    model = painter.model
+    words = {name for _, names in _nodes(model, start, painter.naming) for name in names}
+    words.update(("true", "false"), *model.enums.values())
+    for place, value in painter.constants(start).items():
+        is_literal = value in words or re.fullmatch(r"-?\d{1,18}", value)
+        if is_literal and re.fullmatch(r"\w+\.\w+", place):
+            yield f"{place} = {value}"
+
+
+def _effects(painter: Painter, step: Step, before: Structure, after: Structure) -> list[_Effect]:
+    """Return what a step changes, sends and outputs, without clocks and deadlines."""
+    old, new = painter.picture(before), painter.picture(after)
+    records = added(old, new)
+    records += other_outputs(painter, step, before, records)
+    changed = (c for c in changes(old, new) if c.place not in painter.clocks)
+    return [
+        *((c.place, c.after) for c in changed if not c.place.startswith("deadline(")),
+        *((record, None) for record in records),
+    ]
+
+
+def _decisive(
+    painter: Painter, trace: Trace, instead_of: Callable[[int], Iterable[Offer]]
+) -> Iterator[_Effect]:
+    """Yield the effects that tell each step from the others that match its line.
+
+    A line cannot say what was picked or answered, or when, so the expectation has to imply it.
+    """
+    for index, step in enumerate(trace.steps):
+        before, text = trace.states[index], describe_step(painter, step)
+        own = _effects(painter, step, before, trace.states[index + 1])
+        if painter.clocks:  # any number may be a time
+            yield from (effect for effect in own if _NUMBER.search(f"{effect[0]} {effect[1]}"))
+        if text.choices or _OPEN.search(text.what):
+            for other in instead_of(index):
+                if _line(describe_step(painter, other.step)) == _line(text):
+                    theirs = _effects(painter, other.step, before, other.after)
+                    only_own = [effect for effect in own if effect not in theirs]
+                    yield from only_own or (effect for effect in theirs if effect not in own)
+
+
+def _ending(
+    painter: Painter, trace: Trace, known: set[str], instead_of: Callable[[int], Iterable[Offer]]
+) -> list[str]:
+    """Return formulas over the `known` names that hold at the end.
+
+    They are about the choices, and about the last step that has an effect. If no step has one,
+    they are about the variables.
+    """
+    model, last = painter.model, painter.picture(trace.states[-1])
+    steps = zip(trace.steps, trace.states, trace.states[1:], strict=False)
+    effects = [_effects(painter, *step) for step in steps]
+    records = {*last.records, *(what for own in effects for what, value in own if value is None)}
+    values = {p: v for state in trace.states for p, v in painter.picture(state).defaults.items()}
+    values |= last.places
     variables = {
         f"{name}.{variable.name}": variable
         for role in model.roles
@@ -99,24 +203,32 @@ def _ending(model: Model, trace: Trace, painter: Painter, known: set[str]) -> It
         if sort == role.sort
         for variable in role.variables
     }
-    clocks = dict(readings(model, trace.states[-1], painter.naming))
-    for change in changes(before, after):
-        text = f"{change.place} = {change.after}"
-        variable = variables.get(change.place)
+
+    def formula(what: str, is_place: bool) -> str:
+        if not is_place:
+            text = what.partition(" to every ")[0]
+            return "" if _OPEN.search(text) else "not " * (what not in records) + text
+        value, variable = values.get(what), variables.get(what)
+        is_ghost = " " in what.partition("[")[0]  # such as `invoked Write[c1]`
+        if value is None or is_ghost or what in painter.clocks or _TOO_LONG.search(what + value):
+            return ""
+        if variable is not None and variable.is_phase:
+            return f"{what.rpartition('.')[0]} is down" * (value == "Down")
         if variable is not None and variable.is_state:
-            text = f"{change.place.rpartition('.')[0]} is {change.after}"
-        elif change.after in ("true", "false"):
-            text = f"{'' if change.after == 'true' else 'not '}{change.place}"
-        is_phase = variable is not None and variable.is_phase
-        if is_phase or change.place in clocks or _TOO_LONG.search(text):
-            continue
-        is_ghost = " " in change.place.partition("[")[0]  # such as `invoked Write[c1]`
-        if not is_ghost and _speaks_of(model, painter, text, known):
-            yield text
-    for record in added(before, after):
-        text = record.partition(" to every ")[0]
-        if not _OPEN.search(text) and _speaks_of(model, painter, text, known):
-            yield text
+            return f"{what.rpartition('.')[0]} is {value}"
+        return {"true": what, "false": f"not {what}"}.get(value, f"{what} = {value}")
+
+    def stated(about: Iterable[_Effect]) -> list[str]:
+        texts = (formula(what, value is not None) for what, value in about)
+        return [text for text in texts if text and _speaks_of(model, painter, text, known)]
+
+    final = next(filter(None, map(stated, reversed(effects))), None)
+    found = [*stated(_decisive(painter, trace, instead_of)), *(final or ())]
+    found = found or stated((place, "") for place in last.places if place in variables)[:3]
+    for sort in model.orders if found else ():  # names alone do not say which value is greater
+        names = (painter.naming(sort, element) for element in trace.states[0].carriers[sort][1:])
+        found += [f"{low} < {high}" for low, high in pairwise(filter(known.__contains__, names))]
+    return [*dict.fromkeys(found)]
 
 
 def _speaks_of(model: Model, painter: Painter, text: str, known: set[str]) -> bool:

@@ -100,6 +100,17 @@ class Machine:
             )
         return self._effects[action.name]
 
+    def outputs(
+        self, action: Action, before: Structure, arguments: Mapping[Var, Value]
+    ) -> Iterator[tuple[str, Row]]:
+        """Yield the name and the fields of each output of a step, even if no history records it."""
+        hidden = self.model.hidden_outputs
+        for index, effect in enumerate(action.effects):
+            if effect.kind == "output" and effect.name not in hidden:
+                given = tuple(arguments[parameter] for parameter in action.parameters)
+                for fields, _ in self.effects(action)[index](before, given):
+                    yield effect.name, fields
+
     @property
     def properties(self) -> Mapping[str, Compiled]:
         """The properties of the model by name, compiled."""

@@ -221,8 +221,9 @@ class Part:
 class Position:
     """The explorer's answer: the state `at` so many steps of the path with this `revision`.
 
-    Of the enabled steps, the `offers`, the first `changing` ones lead to another state. The
-    `execution` is there if the page has to draw the path again.
+    Of the enabled steps, the `offers`, the first `changing` ones have an effect. The
+    `execution` is there if the page has to draw the path again. If the spec was edited since it
+    was read, the answer is `outdated`.
     """
 
     revision: int
@@ -232,6 +233,7 @@ class Position:
     changing: int
     execution: Execution | None = None
     message: str = ""
+    outdated: bool = False
 
 
 @dataclass(frozen=True, slots=True)

@@ -41,7 +41,7 @@ from accordant.report.html.proof import graph_of, next_step
 from accordant.report.html.runs import unchecked_claims
 from accordant.report.html.upgrade import with_upgrade
 from accordant.report.text.failure import CUT_SHORT
-from accordant.report.text.instances import operation_text, seen, skipped
+from accordant.report.text.instances import fixed_bugs, listed, operation_text, seen, skipped
 from accordant.report.text.plurals import plural
 from accordant.report.text.verify import is_refuted
 
@@ -66,10 +66,12 @@ def verify_part(data: Verification, text: str, spec: Spec | None) -> Part:
     handlers = handlers_of(data.actions)
     executions = _Executions(data, handlers)
     claims = tuple(_claims(data, executions))
+    is_partial = data.selected and tone_of(data.status) == "good"
+    only = f", only {', '.join(data.selected)}" if is_partial else ""
     part = Part(
         title=data.protocol,
         tone=tone_of(data.status),
-        verdict=data.status,
+        verdict=data.status + only,
         summary=_summary(data, text, executions.found),
         figures=_figures(data),
         remarks=(
@@ -77,6 +79,7 @@ def verify_part(data: Verification, text: str, spec: Spec | None) -> Part:
             *_advice(data),
             *(f"Assumed, and provided by the runtime: {d.text}" for d in data.environment),
             *(f"Assumed, not proved: {one.meaning or one.text}" for one in data.assumptions),
+            *_liveness_assumptions(data),
             *(
                 f"{one.severity}: {one.message}"
                 for one in data.findings
@@ -102,6 +105,16 @@ def verify_part(data: Verification, text: str, spec: Spec | None) -> Part:
     if is_refuted(data):
         return replace(part, tone="bad", verdict="refuted")
     return replace(part, verdict="not finished")
+
+
+def _liveness_assumptions(data: Verification) -> Iterator[str]:
+    """Yield each assumption of the liveness claims once, with the claims that make it."""
+    claims: dict[str, list[str]] = {}
+    for _, goal in _in_instances(data):
+        for line in goal.assumes:
+            claims.setdefault(line.removeprefix("assumes "), []).append(goal.name)
+    for line, names in claims.items():
+        yield f"Assumed by {listed(names)}, not proved: {line}"
 
 
 def _figures(data: Verification) -> dict[str, str]:
@@ -141,7 +154,8 @@ def _summary(data: Verification, text: str, executions: Sequence[Execution]) -> 
     failed = next((one for one in data.scenarios if one.status == "does not happen"), None)
     if failed is not None and data.status == "refuted":
         why = "; ".join(_given(_blocked(failed), failed.reason))
-        return f"Scenario {failed.name} does not happen. {sentence(why)}."
+        hints = "".join(f" {sentence(hint)}." for hint in fixed_bugs(data))
+        return f"Scenario {failed.name} does not happen. {sentence(why)}.{hints}"
     words = text.rstrip().rpartition("\n")[2].partition(": ")[2]
     if data.status in ("vacuous", "unreachable handler"):
         return sentence(words)

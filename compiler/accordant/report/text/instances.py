@@ -142,7 +142,20 @@ def limits(document: Verification, status: str) -> str:
         text += f"; {plural(cautions, 'warning')} on these instances"
     if unmet := [one.name for one in document.properties if one.warnings]:
         text += f"; warning: a premise of {listed(unmet)} never holds"
+    text += "".join(f"; {hint}" for hint in fixed_bugs(document))
     return text + "".join(f"; warning: {one.warning.text}" for one in liveness if one.warning)
+
+
+def fixed_bugs(document: Verification) -> list[str]:
+    """Return advice for each scenario that fails because it expects a passing claim to break."""
+    passing = {claim.name for claim in document.properties if claim.status == "proved"}
+    passing |= {c.name for c in document.linearizabilities if c.status in ("proved", "holds")}
+    return [
+        f"scenario {one.name} expects a violation of {one.violates}: if it recorded a bug that is "
+        "now fixed, delete it"
+        for one in document.scenarios
+        if one.execution is None and one.violates in passing
+    ]
 
 
 def left_out(document: Verification) -> str:

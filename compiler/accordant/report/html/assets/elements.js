@@ -70,6 +70,22 @@ function fill(element, children) {
 }
 
 /**
+ * Replace parts of an element. The focus passes to the part that is in the place of the one that had it.
+ * @param {HTMLElement} root
+ * @param {() => void} change
+ */
+function keepingFocus(root, change) {
+  const old = document.activeElement;
+  const kind = old && root.contains(old) ? [old.localName, ...[...old.classList].slice(0, 1)].join(".") : "";
+  const index = old && kind ? [...root.querySelectorAll(kind)].indexOf(old) : -1;
+  change();
+  if (index < 0 || old === document.activeElement) return;
+  const alike = [...root.querySelectorAll(kind)];
+  const heir = alike[Math.min(index, alike.length - 1)] ?? root.querySelector("input, button, summary");
+  if (heir instanceof HTMLElement) heir.focus({ preventScroll: true });
+}
+
+/**
  * Return a sentence in which what stands between backticks is set as code.
  * @param {string} text
  * @returns {Child[]}

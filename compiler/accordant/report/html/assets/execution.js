@@ -28,10 +28,10 @@ class ExecutionView {
     this.execution = execution;
     this.source = source;
     this.moved = moved;
-    this.nodes = Object.values(execution.nodes).flat();
+    /** @type {string[]} */
+    this.nodes = [];
     /** @type {Map<string, number>} */
     this.roles = new Map();
-    Object.values(execution.nodes).forEach((nodes, role) => nodes.forEach((node) => this.roles.set(node, role)));
     /** @type {Set<string>} */
     this.hiddenNodes = new Set();
     /** @type {Set<string>} */
@@ -40,18 +40,22 @@ class ExecutionView {
     this.led = null;
     this.allValues = Object.keys(execution.initial).length <= FEW;
     this.historyOpen = execution.past.length > 0;
+    /** Whether the state comes before the details of the step. */
+    this.stateFirst = false;
     /** The index of the chosen step; -1 is the state before the first. */
-    this.at = execution.steps.length - 1;
+    this.at = -1;
     this.states = statesOf(execution);
-    this.hasState = Object.keys(execution.initial).length > 0 || execution.steps.some((step) => step.changes.length);
+    this.hasState = false;
 
+    this.sheet = make("div", { class: "sheet" });
     this.chart = make("div", { class: "chart" });
     this.details = make("div", { class: "details" });
     this.moment = make("aside", { class: "moment", "aria-label": "Selected step" }, this.details);
+    this.stage = make("div", { class: "stage" }, this.chart, this.moment);
     this.spoken = make("p", { class: "spoken", role: "status" });
     this.count = make("output", { class: "count" });
     this.slider = make("input", {
-      type: "range", min: 0, max: execution.steps.length, "aria-label": "Step",
+      type: "range", min: 0, "aria-label": "Step",
       oninput: () => this.go(Number(this.slider.value) - 1),
     });
     this.element = make(
@@ -59,11 +63,14 @@ class ExecutionView {
       { class: `execution ${execution.tone}` },
       ...execution.remarks.map((remark) => make("p", { class: "hint" }, ...prose(remark))),
       this.tools(),
-      make("div", { class: "stage" }, this.chart, this.moment),
+      this.stage,
       this.spoken,
     );
     this.element.addEventListener("pointerdown", () => this.moved(this), true);
-    this.redraw();
+    this.stage.addEventListener("focusin", ({ target }) => {
+      if (target instanceof Element && target.matches(":focus-visible")) keepInSight(target);
+    });
+    this.load(execution);
     let width = 0;
     new ResizeObserver(() => {
       if (this.chart.clientWidth === width) return;
@@ -72,8 +79,39 @@ class ExecutionView {
     }).observe(this.chart);
   }
 
+  /**
+   * Show the end of another execution of the same nodes. The filters stay as they are.
+   * @param {Execution} execution
+   */
+  load(execution) {
+    this.execution = execution;
+    this.nodes = Object.values(execution.nodes).flat();
+    Object.values(execution.nodes).forEach((nodes, role) => nodes.forEach((node) => this.roles.set(node, role)));
+    this.at = execution.steps.length - 1;
+    this.states = statesOf(execution);
+    this.hasState = Object.keys(execution.initial).length > 0 || execution.steps.some((step) => step.changes.length);
+    this.slider.max = String(execution.steps.length);
+    /** @param {boolean} on */
+    const lead = (on) => {
+      this.led = on && this.at >= 0 ? causes(this.execution, this.at) : null;
+      this.redraw();
+    };
+    this.sheet.replaceChildren(
+      this.choices("Nodes", this.nodes, this.hiddenNodes),
+      this.choices("Messages and events", [...new Set(execution.steps.map((step) => step.name))], this.hiddenNames),
+      make("fieldset", {}, make("legend", {}, "Causes"), this.check("Only the causal past of the selected step", this.led !== null, lead)),
+    );
+    lead(this.led !== null);
+  }
+
   tools() {
-    const names = [...new Set(this.execution.steps.map((step) => step.name))];
+    const summary = make("summary", {}, "Filter");
+    const filter = make("details", { class: "filter" }, summary, this.sheet);
+    filter.addEventListener("keydown", ({ key }) => {
+      if (key !== "Escape") return;
+      filter.open = false;
+      summary.focus();
+    });
     return make(
       "div",
       { class: "tools", role: "group", "aria-label": "Steps" },
@@ -81,26 +119,7 @@ class ExecutionView {
       make("button", { class: "step", title: "Next step (→)", "aria-label": "Next step", onclick: () => this.move(1) }, "→"),
       this.slider,
       this.count,
-      make(
-        "details",
-        { class: "filter" },
-        make("summary", {}, "Filter"),
-        make(
-          "div",
-          { class: "sheet" },
-          this.choices("Nodes", this.nodes, this.hiddenNodes),
-          this.choices("Messages and events", names, this.hiddenNames),
-          make(
-            "fieldset",
-            {},
-            make("legend", {}, "Causes"),
-            this.check("Only the causal past of the selected step", false, (on) => {
-              this.led = on && this.at >= 0 ? causes(this.execution, this.at) : null;
-              this.redraw();
-            }),
-          ),
-        ),
-      ),
+      filter,
     );
   }
 
@@ -115,7 +134,7 @@ class ExecutionView {
       {},
       make("legend", {}, title),
       ...names.map((name) =>
-        this.check(name, true, (on) => {
+        this.check(name, !hidden.has(name), (on) => {
           if (on) hidden.delete(name);
           else hidden.add(name);
           this.redraw();
@@ -157,14 +176,14 @@ class ExecutionView {
       const repeats = loop !== null && index >= loop;
       if (shown.has(index)) rows.append(make("li", { class: repeats && "loop" }, this.row(index)));
       for (const [, text] of marks.filter(([after]) => after === index + 1)) {
-        rows.append(make("li", { class: repeats ? "label loop" : "label" }, text));
+        rows.append(make("li", { class: `label${repeats ? " loop" : ""}${text.startsWith(SIGNS.bad) ? " bad" : ""}` }, text));
       }
       if (loop !== index + 1) continue;
       const which = loop + 1 === steps.length ? `step ${steps.length} repeats` : `steps ${loop + 1} to ${steps.length} repeat`;
       rows.append(make("li", { class: "label loop first" }, `${which} forever`));
     }
     const body = make("div", { class: "body" }, rows);
-    this.chart.replaceChildren(this.heads(lanes, lane, widest), body);
+    keepingFocus(this.stage, () => this.chart.replaceChildren(this.heads(lanes, lane, widest), body));
     // Texts wrap, so the lanes are drawn to fit the rows.
     const tops = new Map([...rows.querySelectorAll("button")].map((row, n) => [Number(row.dataset.step), row.offsetTop || n * ROW]));
     const first = /** @type {HTMLElement | null} */ (rows.querySelector(".first"));
@@ -270,7 +289,9 @@ class ExecutionView {
     this.spoken.textContent = step ? `${step.node}: ${SAID[step.kind]}${step.event}` : "before the first step";
     this.slider.value = String(this.at + 1);
     this.count.value = this.at < 0 ? `start of ${total}` : `${this.at + 1} of ${total}`;
-    this.details.replaceChildren(...this.told().filter((part) => part !== null));
+    const { scrollTop } = this.moment;
+    keepingFocus(this.stage, () => this.details.replaceChildren(...this.told().filter((part) => part !== null)));
+    this.moment.scrollTop = scrollTop;
   }
 
   /** @returns {Array<HTMLElement | null>} */
@@ -278,7 +299,9 @@ class ExecutionView {
     const { steps, ending, ending_lines: place, facts } = this.execution;
     const step = steps[this.at];
     const last = this.at === steps.length - 1;
+    const state = this.hasState ? this.state() : null;
     return [
+      this.stateFirst ? state : null,
       last && ending ? this.ending(ending, place) : null,
       step
         ? make("h4", {}, make("span", { class: `node role-${(this.roles.get(step.node) ?? 0) % 6}` }, step.node), " ", ...this.said(step))
@@ -287,7 +310,7 @@ class ExecutionView {
       step && this.hasState ? this.changes(step) : null,
       step ? this.records(step) : null,
       step?.lines && this.source ? this.handler(step.lines) : null,
-      this.hasState ? this.state() : null,
+      this.stateFirst ? null : state,
       this.history(),
       !step && facts ? this.facts(facts) : null,
     ];
@@ -454,14 +477,15 @@ function statesOf({ initial, steps }) {
 }
 
 /**
- * Scroll the page as little as it takes to have a row in sight, clear of what sticks to its edges.
- * @param {Element} row
+ * Scroll the page as little as it takes to have a part of a stage in sight, clear of what sticks to the edges.
+ * @param {Element} part
  */
-function keepInSight(row) {
-  const { top, bottom } = row.getBoundingClientRect();
-  const sheet = row.closest(".stage")?.querySelector(".moment");
-  const covered = sheet && getComputedStyle(sheet).bottom === "0px" ? sheet.clientHeight : 0;
-  const [least, most] = [110, window.innerHeight - covered - 12];
+function keepInSight(part) {
+  const panels = [...(part.closest(".stage")?.children ?? [])].filter((panel) => getComputedStyle(panel).position === "sticky");
+  if (panels.some((panel) => panel.contains(part))) return;
+  const sheet = panels.find((panel) => getComputedStyle(panel).bottom === "0px");
+  const { top, bottom } = part.getBoundingClientRect();
+  const [least, most] = [110, window.innerHeight - (sheet?.clientHeight ?? 0) - 12];
   if (top < least) window.scrollBy({ top: top - least });
-  else if (bottom > most) window.scrollBy({ top: bottom - most });
+  else if (bottom > most) window.scrollBy({ top: Math.min(bottom - most, top - least) });
 }

@@ -9,16 +9,22 @@ class Explorer {
     this.source = part.spec && new Source(part.spec);
     this.pending = Promise.resolve();
     /** @type {Position} */
-    this.position = { revision: 0, at: 0, claims: [], offers: [], changing: 0, execution: null, message: "" };
+    this.position = { revision: 0, at: 0, claims: [], offers: [], changing: 0, execution: null, message: "", outdated: false };
     /** @type {ExecutionView | null} */
     this.view = null;
     this.claims = make("div", { class: "here" });
     this.offers = make("div", { class: "offers" });
     this.search = make("input", { type: "search", placeholder: "Filter by words", "aria-label": "Filter the enabled steps", oninput: () => this.list() });
     this.panel = make("div", { class: "choose" }, make("h5", {}, "Enabled steps"), this.search, this.offers, make("h5", {}, "Claims in this state"), this.claims);
+    this.panel.addEventListener("keydown", (event) => this.choose(event));
     this.message = make("pre", { class: "answer", role: "status" });
-    this.place = make("div", {});
     const name = make("input", { value: "explored", "aria-label": "Name to save under", size: 14 });
+    name.addEventListener("keydown", ({ key, repeat }) => {
+      if (key === "Enter" && !repeat) this.ask("scenario", { name: name.value });
+      if (key !== "Escape") return;
+      name.value = name.defaultValue;
+      this.message.textContent = "";
+    });
     /** @param {string} text @param {string} action @param {string} title */
     const button = (text, action, title) => make("button", { class: "step", title, onclick: () => this.ask(action, { name: name.value }) }, text);
     const save = make(
@@ -30,7 +36,13 @@ class Explorer {
       button("Reset", "reset", "Return to the path that was opened"),
     );
     const hint = make("p", { class: "hint" }, "Select a step to go back to it. Taking an enabled step there replaces the later ones.");
-    this.element = make("div", { class: "explorer" }, save, this.message, hint, this.place);
+    this.element = make("div", { class: "explorer" }, save, this.message, hint);
+    // The first click of a double click may change what is under the pointer, so the second is dropped.
+    let hasActed = false;
+    this.element.addEventListener("click", (event) => {
+      if (event.detail <= 1) hasActed = Boolean(/** @type {Element} */ (event.target).closest(".offer, .save button"));
+      else if (hasActed) event.stopPropagation();
+    }, true);
     this.ask("open");
   }
 
@@ -47,6 +59,7 @@ class Explorer {
       try {
         const body = JSON.stringify({ do: action, revision: this.position.revision, at, ...more });
         this.show(await (await fetch(location.pathname, { method: "POST", body })).json());
+        if (action === "reset" && this.position.outdated) location.reload();
       } catch {
         this.message.textContent = "No answer from `accordant step --web`. Is it still running?";
       }
@@ -62,16 +75,42 @@ class Explorer {
       make("p", { class: `claim ${claim.tone}` }, sign(claim.tone), breakable(claim.name), make("span", { class: "word" }, claim.verdict)),
     );
     this.claims.replaceChildren(...(rows.length ? rows : ["The spec has no claims."]));
-    const hadFocus = this.offers.contains(document.activeElement);
-    if (position.execution) this.search.value = "";
     this.list();
     if (!position.execution) return;
-    active = this.view = new ExecutionView(position.execution, this.source, () => this.ask("look"));
-    this.view.moment.prepend(this.panel);
-    this.place.replaceChildren(this.view.element);
-    this.view.redraw();
+    if (this.view) {
+      this.view.load(position.execution);
+    } else {
+      active = this.view = new ExecutionView(position.execution, this.source, () => this.ask("look"));
+      this.view.stateFirst = true;
+      this.view.stage.prepend(this.panel);
+      this.element.append(this.view.element);
+      this.view.redraw();
+    }
     this.view.go(position.at - 1);
-    if (hadFocus) this.offers.querySelector("button")?.focus({ preventScroll: true });
+  }
+
+  /**
+   * The keys of the filter and of the enabled steps.
+   * @param {KeyboardEvent} event
+   */
+  choose(event) {
+    const { key, target } = event;
+    const fields = [this.search, ...this.offers.querySelectorAll("button")];
+    const place = fields.findIndex((field) => field === target);
+    if (key === "Escape") {
+      this.search.value = "";
+      this.search.focus();
+      this.list();
+    } else if (key === "ArrowDown" || key === "ArrowUp") {
+      fields[place + (key === "ArrowDown" ? 1 : -1)]?.focus();
+    } else if (key === "Enter" && target === this.search) {
+      this.search.select();
+      if (fields.length > 2) fields[1].focus();
+      else if (!event.repeat) fields[1]?.click();
+    } else if (key !== "Enter" || !event.repeat) {
+      return;
+    }
+    event.preventDefault();
   }
 
   list() {
@@ -84,7 +123,9 @@ class Explorer {
     });
     const rest = found.length > OFFERED ? `and ${found.length - OFFERED} more: use the filter` : "";
     const none = found.length ? "" : offers.length ? "No enabled step matches." : "No step is enabled.";
-    this.offers.replaceChildren(...buttons, make("p", { class: "hint" }, rest || none));
+    const { scrollTop } = this.offers;
+    keepingFocus(this.panel, () => this.offers.replaceChildren(...buttons, make("p", { class: "hint" }, rest || none)));
+    this.offers.scrollTop = scrollTop;
   }
 }
 

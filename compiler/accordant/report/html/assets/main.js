@@ -180,7 +180,7 @@ function remember(place) {
 addEventListener("keydown", (event) => {
   if (event.altKey || event.ctrlKey || event.metaKey || event.shiftKey || !active?.element.isConnected) return;
   const target = /** @type {HTMLElement} */ (event.target);
-  const inside = active.element.contains(target);
+  const inside = active.element.contains(target) && !target.closest(".choose");
   if (target.matches("input:not([type=checkbox]), textarea, select")) return;
   const moves = { ArrowLeft: -1, ArrowRight: 1, ...(inside && { ArrowUp: -1, ArrowDown: 1, Home: -1e9, End: 1e9 }) };
   const by = /** @type {Record<string, number>} */ (moves)[event.key];

@@ -139,6 +139,7 @@
  * @property {number} changing
  * @property {Execution | null} execution
  * @property {string} message
+ * @property {boolean} outdated
  */
 
 /**

@@ -1,0 +1,152 @@
+"""The step page and the report, used with a mouse and a keyboard on small screens."""
+
+from __future__ import annotations
+
+from contextlib import ExitStack
+from pathlib import Path
+
+import pytest
+
+from tests.command.running import run
+from tests.command.test_saved_scenarios import GATE
+from tests.report.browser import browser_tab, needs_browser
+from tests.report.causes import CRASH, LOST
+from tests.report.test_explorer import served
+
+pytestmark = [needs_browser, pytest.mark.ci]
+
+FOCUSED = "document.activeElement"
+
+
+@pytest.fixture(scope="module")
+def tab(tmp_path_factory):
+    with browser_tab(tmp_path_factory.mktemp("browser")) as tab:
+        yield tab
+
+
+@pytest.fixture
+def page(tab, tmp_path, monkeypatch):
+    """Return a function that serves a spec, opens its page and returns the address."""
+    monkeypatch.chdir(tmp_path)
+    with ExitStack() as servers:
+
+        def opened(text, *options, width=1280):
+            Path("spec.accord").write_text(text)
+            address = servers.enter_context(served("spec.accord", *options))
+            tab.open(address, width, 800)
+            tab.wait(first(".offer"))
+            return address
+
+        yield opened
+
+
+def first(selector):
+    return f"document.querySelector({selector!r})"
+
+
+def has_focus(tab, selector):
+    return tab.value(f"{FOCUSED}.matches({selector!r})")
+
+
+def test_a_double_click_takes_one_step_and_its_output_is_shown(tab, page):
+    page(GATE)
+    box = tab.box("[...document.querySelectorAll('.offer')].find((e) => /Red/.test(e.textContent))")
+    for count in (1, 2):
+        for kind in ("mousePressed", "mouseReleased"):
+            at = {"x": box["x"] + 9, "y": box["y"] + 9, "button": "left", "clickCount": count}
+            tab.call("Input.dispatchMouseEvent", type=kind, **at)
+        tab.settle()
+    assert tab.texts(".row .event")[1:] == ["d1 request Leave"]
+    assert "output Painted(Red)" in tab.texts(".row.now")[0]
+    assert "d1: on request Leave, pick colour = Red" in tab.texts(".offer")  # it outputs again
+
+
+def test_the_state_stays_in_sight_with_its_filters_and_the_violation_keeps_its_mark(tab, page):
+    page(CRASH, "--counterexample")
+    assert tab.box(first(".cards"))["bottom"] < 800
+    tab.click(".filter label", "Take")
+    tab.click(".state label")
+    low = {"width": 1280, "height": 300, "deviceScaleFactor": 1, "mobile": False}
+    tab.call("Emulation.setDeviceMetricsOverride", **low)
+    tab.value(f"{first('.moment')}.scrollTop = 40; {first('.choose input')}.value = 's1'")
+    tab.click(".offer", "s1: crash")
+    assert tab.value(f"{first('.moment')}.scrollTop") == 40
+    assert tab.value(f"{first('.choose input')}.value") == "s1"
+    assert not tab.value(f"{first('.state input')}.checked")
+    assert not any("Take" in row for row in tab.texts(".row"))
+    assert tab.texts(".label.bad") == ["✗ violated here: exclusive"]
+    assert "Granted" in tab.value(f"{first('.label.bad')}.previousSibling.textContent")
+
+
+def test_an_edited_spec_is_read_again(tab, page):
+    address = page(CRASH, "--counterexample")
+    file = Path("spec.accord")
+    file.write_text(CRASH.replace("    given", "    durable given", 1).replace("Take", "Want"))
+    tab.click(".save button", "scenario")
+    assert "was edited" in tab.texts(".answer")[0]
+    assert "scenario" not in file.read_text()
+    tab.value("[...document.querySelectorAll('.save button')].at(-1).click()")  # Reset
+    tab.wait(f"{first('.offer')}?.textContent.includes('Want')")
+    assert "on request Want" in tab.texts(".spec")[0]
+
+    file.write_text(CRASH.replace("given := true", "gone := true"))
+    tab.open(address)
+    tab.wait(first(".offer"))
+    assert "spec.accord:9:" in tab.texts(".answer")[0]
+    file.write_text(CRASH)
+    tab.open(address)
+    tab.wait(first(".offer"))
+    assert tab.texts(".ending p")[0] == "exclusive is false here"
+
+
+def test_the_keyboard_keeps_its_place_and_works_in_the_fields(tab, page):
+    page(GATE)
+    tab.value(f"{first('.choose input')}.focus()")
+    tab.call("Input.insertText", text="knock true")
+    tab.press("Enter")
+    assert tab.texts(".row .event")[1:] == ["d1 request Knock"]
+    tab.press("Escape")
+    assert len(tab.texts(".offer")) > 3
+    tab.press("ArrowDown")
+    for key in (" ", "ArrowLeft"):
+        tab.press(key)
+        assert has_focus(tab, ".offer")
+    assert tab.value(f"{first('.count')}.value") == "1 of 2"
+    tab.value(f"{first('.state input')}.focus()")
+    for key in (" ", "ArrowLeft"):
+        tab.press(key)
+        assert has_focus(tab, ".state input")
+
+    tab.click(".row", "Knock")
+    tab.value(f"{first('.save input')}.focus(); {FOCUSED}.select()")
+    tab.call("Input.insertText", text="My path")
+    tab.press("Enter")
+    assert "a lower-case letter, and then up to 99" in tab.texts(".answer")[0]
+    tab.press("Escape")
+    tab.press("Enter")
+    assert Path("spec.accord").read_text().endswith("Knock\n    expect Door.open\n")
+
+
+def test_the_bottom_sheet_does_not_hide_the_focus(tab, page):
+    page(CRASH, "--counterexample", width=390)
+    tab.value(f"scrollTo(0, 0); {first('.row')}.focus({{preventScroll: true}})")
+    for _ in tab.texts(".row"):
+        tab.press("Tab")
+        assert has_focus(tab, ".row, .moment *")
+        assert 0 < tab.box(FOCUSED)["top"] < tab.box(first(".choose"))["top"] - 10
+    assert tab.value("document.documentElement.scrollWidth") <= 390
+
+
+def test_a_report_has_its_limits_and_line_numbers(tab, tmp_path):
+    (file := tmp_path / "spec.accord").write_text(
+        LOST.replace("arrives:", "arrives when stable:").replace("on start:", "every 100 to 200:")
+    )
+    report = tmp_path / "report.html"
+    assert run("verify", file, "--only", "arrives", "--jobs", "1", "--report", report).code == 0
+    tab.open(report.as_uri(), 390, 800)
+    assert tab.value("document.title").endswith(", only arrives")
+    assert any(
+        t.startswith("Assumed by arrives, not proved: fairness") for t in tab.texts(".remark")
+    )
+    number = f"getComputedStyle({first('.spec .line')}, '::before')"
+    assert tab.value(f"[{number}.display, {number}.content]") == ["block", '"1"']
