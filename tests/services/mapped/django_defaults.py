@@ -172,7 +172,14 @@ def other_writes(shop, store):
         seats.update(taken=False)
     mapping(shop, taken={"others_may": ["update", "delete"]})
     stale.save()
-    assert not seats.get().taken
+    loaded = seats.get()
+    assert store.book("u", "a", "ann")
+    loaded.save()
+    assert seats.get().taken
+    for taken in True, False:
+        loaded.taken = taken
+        loaded.save()
+        assert seats.get().taken is taken
     seats.all().delete()
     mapping(shop)
 

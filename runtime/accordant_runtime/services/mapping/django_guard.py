@@ -2,6 +2,7 @@
 
 `save` writes all columns. It leaves out the mapped ones here, and raises if the application has
 changed one of them: if its value is neither the one that the object has loaded, nor the stored one.
+If other code may write a column, it is still left out unless it was changed.
 Any other statement raises if it would set a mapped column of a row, or delete a row.
 
 The historical models of migrations are not guarded.
@@ -48,11 +49,13 @@ def add(model: Any, guard: Guard) -> None:
     _mapped.clear()
 
 
-def _guards_of(model: Any, alias: str | None = None) -> list[Guard]:
+def _guards_of(model: Any, alias: str) -> list[Guard]:
     found = _guards.get(model._meta.db_table)
     if not found or model.__module__ == "__fake__":
         return []
-    return [one for one in found.values() if not alias or one.tables.database in (None, alias)]
+    return [
+        guard for guard in found.values() if guard.is_on and guard.tables.database in (None, alias)
+    ]
 
 
 def _mapped_fields(model: Any) -> list[Any]:
@@ -60,21 +63,22 @@ def _mapped_fields(model: Any) -> list[Any]:
         fields = _mapped[model] = [
             field
             for field in model._meta.concrete_fields
-            if any(field.column in guard.columns for guard in _guards_of(field.model))
+            for guard in _guards.get(field.model._meta.db_table, {}).values()
+            if field.column in guard.columns
         ]
     return fields
 
 
 def _remember(instance: Any, names: Collection[str] | None = None) -> None:
-    """Note the values that an object has got from the database, or has stored, in some fields."""
+    """Note the values that an object has got from the database, or has inserted, in some fields."""
     if fields := _mapped_fields(type(instance)):
-        values = vars(instance)
-        instance._state.accordant_loaded = _loaded(instance) | {
-            field.attname: values[field.attname]
+        values = _loaded(instance) | {
+            field.attname: vars(instance).get(field.attname, _models.DEFERRED)
             for field in fields
-            if field.attname in values
-            and (names is None or field.name in names or field.attname in names)
-            and isinstance(values[field.attname], _IMMUTABLE)
+            if names is None or field.name in names or field.attname in names
+        }
+        instance._state.accordant_loaded = {
+            name: value for name, value in values.items() if isinstance(value, _IMMUTABLE)
         }
 
 
@@ -136,35 +140,36 @@ def _update_row(
 ) -> Any:
     """`named` is the argument `update_fields`. A false result makes Django insert the row."""
     table = rows.model._meta.db_table
-    guards = [guard for guard in _guards_of(rows.model, alias) if guard.forbids("update")]
-    if not guards:
+    if not (guards := _guards_of(rows.model, alias)):
         return update(instance, rows, alias, key, values, named, *more)
     mapped = {column for guard in guards for column in guard.columns}
+    closed = {column for guard in guards if guard.forbids("update") for column in guard.columns}
     loaded = _loaded(instance)
-    is_same_row = instance._state.db == alias and all(
-        loaded.get(field.attname) == getattr(instance, field.attname)
-        for field in _mapped_fields(type(instance))
-        if field.primary_key
-    )
-    if named is not None or instance._state.adding or not is_same_row:
-        loaded = {}
+    is_stored = not instance._state.adding and instance._state.db == alias
+    is_stored &= loaded.get(rows.model._meta.pk.attname, key) == key  # otherwise it is a copy
+    known = loaded if is_stored and named is None else {}
     assigned = {
         field: value
         for field, _, value in values
-        if field.column in mapped
-        and not (field.attname in loaded and _are_same(field, value, loaded[field.attname]))
+        if field.column not in mapped
+        or not (field.attname in known and _are_same(field, value, known[field.attname]))
     }
+    compared = [field for field in assigned if field.column in closed]
+    written = [value for value in values if value[0] in assigned and value[0] not in compared]
     updated = None
-    stored = rows.filter(pk=key).values_list(*(field.attname for field in assigned))
-    for row in stored if assigned else [()]:
-        pairs = zip(assigned.items(), row, strict=True)
-        changed = [field.column for (field, new), old in pairs if not _are_same(field, new, old)]
+    stored = rows.filter(pk=key).values_list(*(field.attname for field in compared))
+    for row in stored if compared else [()]:
+        pairs = zip(compared, row, strict=True)
+        changed = [
+            field.column for field, old in pairs if not _are_same(field, assigned[field], old)
+        ]
         check_update(guards, table, changed)
-        others = [value for value in values if value[0].column not in mapped]
-        updated = update(instance, rows, alias, key, others, named, *more)
-    was_stored = is_same_row or not _loaded(instance)
-    if not updated and was_stored and not instance._state.adding:
+        updated = update(instance, rows, alias, key, written, named, *more)
+    if not updated and is_stored:
         raise guards[0].revival_error(table)
+    # A rollback may undo the write, so it is unknown what such a column holds.
+    unknown = {field.attname for field, _, _ in written}
+    instance._state.accordant_loaded = {n: value for n, value in loaded.items() if n not in unknown}
     return updated
 
 

@@ -34,7 +34,7 @@ def add(model: Any, guard: Guard) -> None:
 
 
 def _guards_of(table: Any) -> Collection[Guard]:
-    return [*getattr(table, _GUARDS, {}).values()]
+    return [guard for guard in getattr(table, _GUARDS, {}).values() if guard.is_on]
 
 
 def _check(_connection: Any, statement: Any, many: Any, one: Any, _options: Any) -> None:
@@ -74,7 +74,7 @@ def _merge_existing(session: Any, state: Any, *arguments: Any, **options: Any) -
     merged = _merge(session, state, *arguments, **options)
     if state.has_identity and not _sql.inspect(merged).has_identity:
         for table in state.mapper.tables:
-            for guard in (one for one in _guards_of(table) if one.forbids("update")):
+            for guard in _guards_of(table):
                 session.expunge(merged)
                 raise guard.revival_error(table.name)
     return merged

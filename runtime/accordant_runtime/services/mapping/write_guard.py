@@ -28,10 +28,14 @@ class Guard:
     tables: Tables
     columns: Collection[str]
 
+    @property
+    def is_on(self) -> bool:
+        """Whether the user has not waived it."""
+        return not is_waived(self.tables, "guard")
+
     def forbids(self, write: Literal["update", "delete"]) -> bool:
         """Whether other code must not make such a write."""
-        allowed = self.tables.variables[self.variable].others_may
-        return write not in allowed and not is_waived(self.tables, "guard")
+        return write not in self.tables.variables[self.variable].others_may
 
     def update_error(self, table: str, column: str) -> ServiceError:
         """Return the error for a change of a column."""

@@ -265,7 +265,7 @@ class _Worker(LockingTransactions):
             first = [self._sql("shared"), self._sql("rows", "", ["identity", *own])]
             first.append(restores.query(self._database, self._own))
             first.append(self.borrowed.hiding(self._all_tables()))
-            _, found, counters, hidden = self._database.run(first)
+            found, counters, hidden = self._database.run(first)[1:]
             if hidden:
                 raise ServiceError(
                     f"{self._declaration.name}: row-level security may hide rows of {hidden[0][0]} "
