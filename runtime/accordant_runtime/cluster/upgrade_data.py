@@ -197,8 +197,15 @@ def migrate_node(
 ) -> bool:
     """Migrate a stopped node, and write that to its log; return whether it needed that."""
     with _logger(layout, id) as logger:
+        # A local cluster is for tests, and a refusal here would leave it half upgraded.
         return id in with_data(layout, config) and migrate(
-            module, id, config, layout.data(id), logger=logger, override=override
+            module,
+            id,
+            config,
+            layout.data(id),
+            logger=logger,
+            override=override,
+            accepts_history=True,
         )
 
 

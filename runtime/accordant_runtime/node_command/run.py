@@ -231,6 +231,8 @@ def _override(
     }
     unproved = asyncio.run(find_unproved(module, cluster, located, logger))
     if not (lacks_proof or unproved):
+        if own:
+            migrate(module, id, config, data, logger=logger, accepts_history=True)
         return settings
     reading = states_to_check(
         module,
@@ -243,6 +245,6 @@ def _override(
     )
     states = {name: Preview(code, cluster, config) for name, code in asyncio.run(reading).items()}
     checked = check(module, own | states)
-    if lacks_proof:
+    if own:
         migrate(module, id, config, data, logger=logger, override=checked)
     return replace(settings, unproved_upgrade=checked) if unproved else settings

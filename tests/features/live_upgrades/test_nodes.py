@@ -311,12 +311,14 @@ async def test_a_third_version_minds_the_first(nodes: Mixed, ledger: Any) -> Non
     await nodes.run_as(ledger.new, "n1")
     await nodes["n1"].stop()
     with pytest.raises(UpgradeRefused, match="outbox to n2 still has messages of the version"):
-        migrate(third, "n1", nodes.config, nodes.directory / "n1", logger=None)
+        migrate(third, "n1", nodes.config, nodes.directory / "n1", logger=None, override="types")
     await nodes.run_as(ledger.new, "n1", "n2")
     await eventually(lambda: nodes["n1"].link_counts()["n2"] == (1, 1))
-    await nodes.run_as(third, "n1")
-    (line,) = nodes.logged("the proof of this upgrade does not cover the data's earlier versions")
-    assert line["versions"] == [ledger.old.SPEC_SHA256]
+    await nodes["n1"].stop()
+    with pytest.raises(UpgradeRefused, match=f"earlier version {ledger.old.SPEC_SHA256[:12]}"):
+        migrate(third, "n1", nodes.config, nodes.directory / "n1", logger=None)
+    covering = build(ledger.directory, "covering", text, "new", covers=(ledger.old.SPEC_SHA256,))
+    await nodes.run_as(covering, "n1")
 
 
 @mixed
@@ -345,9 +347,13 @@ async def test_a_chain_covers_no_skipped_version_or_rollback(nodes: Mixed, ledge
     await nodes["n1"].stop()
     nodes.roll_back(ledger.new, "n1")
     await nodes.run_as(ledger.new, "n1")
+    await nodes["n1"].stop()
+    with pytest.raises(UpgradeRefused, match=r"rollback from .* with --unproved-upgrade"):
+        migrate(third, "n1", nodes.config, nodes.directory / "n1", logger=None)
+    nodes.options["unproved_upgrade"] = True
     await nodes.run_as(third, "n1")
-    (line,) = nodes.logged("the proof of this upgrade does not cover the data's earlier rollback")
-    assert line["versions"] == [ledger.new.SPEC_SHA256]
+    (line,) = nodes.logged("migrated without a proof")
+    assert f"rollback from {ledger.new.SPEC_SHA256[:12]}" in line["why"]
 
 
 def test_a_version_with_another_role_runs_only_a_new_cluster(tmp_path: Path, ledger: Any) -> None:

@@ -70,11 +70,13 @@ def migrate(
     *,
     logger: Any,
     override: str | None = None,
+    accepts_history: bool = False,
 ) -> bool:
     """Convert a stopped node's data to the version of `module`; return whether it needed that.
 
     An upgrade that is not proved needs `override`, which says how the state was checked, and is
-    logged and recorded. Raises `StorageError` and `ConfigError`; the data is then unchanged.
+    logged and recorded. So does one whose proof does not cover the data's history, unless the
+    caller `accepts_history`. Raises `StorageError` and `ConfigError`; the data is then unchanged.
     """
     config = _effective(module, config, data, id)
     stored = _stored(module, data)
@@ -82,7 +84,9 @@ def migrate(
     if upgrade is None:
         return False
     with _Conversion(upgrade, id, config, data, stored, forward=True) as conversion:
-        past = history(conversion.store.notes)
+        gap = _uncovered(upgrade, history(conversion.store.notes))
+        if gap and override is None and not accepts_history:
+            raise UpgradeRefused(f"{gap}. To deploy it anyway, start the node with {OVERRIDE}")
         unproved = upgrade.proved is None and conversion.store.incarnation > 0
         require_proof(upgrade, override=override is not None or not unproved)
         entry = {"proved": upgrade.proved, "cluster": stored["cluster"]}
@@ -90,22 +94,27 @@ def migrate(
         details = conversion.commit(entry)
     if unproved:
         logger.warning("migrated without a proof", **details, why=upgrade.reason, checked=override)
+    elif gap:
+        logger.warning("migrated without a proof", **details, why=gap)
     else:
         logger.info("migrated", **details, proved=upgrade.proved)
-    covered = {module.SPEC_SHA256, upgrade.sha256, *upgrade.earlier}
-    if upgrade.proved and (others := sorted({entry["from"] for entry in past} - covered)):
-        logger.warning(
-            "the proof of this upgrade does not cover the data's earlier versions",
-            versions=others,
-            advice="repeat `--from` for each version that the cluster has run, oldest first",
-        )
-    reverted = {e["from"] for e in past if e.get("rollback")} & (covered - {module.SPEC_SHA256})
-    if upgrade.proved and reverted:
-        logger.warning(
-            "the proof of this upgrade does not cover the data's earlier rollback",
-            versions=sorted(reverted),
-        )
     return True
+
+
+def _uncovered(upgrade: Upgrade, past: list[dict[str, Any]]) -> str | None:
+    """Say what the proof of an upgrade has left out of a node's earlier migrations."""
+    if not upgrade.proved:
+        return None
+    older = {upgrade.sha256, *upgrade.earlier}
+    if others := {entry["from"] for entry in past} - older - {upgrade.new.SPEC_SHA256}:
+        return (
+            f"the proof of this upgrade does not cover the data's earlier version "
+            f"{min(others)[:12]}; build with `--from` for each version that has run, oldest first"
+        )
+    if reverted := {entry["from"] for entry in past if entry.get("rollback")} & older:
+        version = min(reverted)[:12]
+        return f"the proof of this upgrade does not cover the data's rollback from {version}"
+    return None
 
 
 def preview(module: Module, id: NodeId, config: ClusterConfig, data: Path) -> Preview:
