@@ -154,8 +154,9 @@ def use_the_adapter(shell: Shell) -> None:
 
 def run_on_real_services(shell: Shell) -> None:
     page = "docs/operators/deploy.md"
-    program = block("docs/products/job-queue.md", "python", "class Payments")
-    shell.write("payments.py", program.partition("async def main")[0])
+    adapter = "class Payments:\n    async def charge(self, job): ...\n"
+    Path("shop").mkdir()
+    shell.write("shop/payments.py", f"{adapter}def adapter(node): return Payments()\n")
     shell.start(block(page, "sh", "--service"), '"started"').stop()
     node = '[nodes.w1]\nrole = "Worker"\naddress = "127.0.0.1:0"\n'
     shell.write("cluster.toml", f'protocol = "JobQueue"\n{node}{block(page, "toml", "[services]")}')

@@ -229,7 +229,7 @@ def test_a_node_that_fails_while_it_stops_has_died_by_itself() -> None:
         asyncio.run(run())
 
 
-@pytest.mark.parametrize("options", [{"tell": False}, {"tell": True}, {"collect_outputs": True}])
+@pytest.mark.parametrize("options", [{"collect_outputs": False}, {"collect_outputs": True}])
 def test_an_application_may_be_false(tmp_path: Path, options: dict[str, Any]) -> None:
     async def run() -> None:
         app = "tests.cluster.applications:Empty"

@@ -275,7 +275,7 @@ def test_a_restored_backup_makes_no_second_row(module, tmp_path):
     with earlier_release(), caller(module, url) as node:
         first_note(node, Decimal("2.0"), "old")
     with (
-        caller(module, url) as node,
+        caller(module, url, stop_on_older_state=False) as node,
         closing(sqlite3.connect(tmp_path / "store.db")) as live,
         closing(sqlite3.connect(":memory:")) as backup,
     ):

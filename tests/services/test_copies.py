@@ -334,7 +334,7 @@ def test_a_clone_is_noticed_without_the_originals_password(copies):
             opens(WITH_DIRECTORY, **urls)
             server.stop()
             refused(WITH_DIRECTORY, "copies confirm", **mixed)
-            assert copies("confirm", **mixed) == 0
+            assert copies("confirm", "--accept-unclear", **mixed) == 0
             opens(WITH_DIRECTORY, **mixed)
 
 

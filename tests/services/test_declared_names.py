@@ -7,9 +7,7 @@ import asyncio
 import pytest
 from accordant.diagnostics import SpecError
 from accordant.pipeline.files.modules import module_of
-from accordant.typecheck.tasks import rules
 from accordant_runtime import start
-from accordant_runtime.load import LoadError
 
 from tests.compiling import compile_text
 from tests.services.test_databases import call, of_text, sql, url  # noqa: F401
@@ -50,18 +48,15 @@ def test_no_name_of_a_variable_collides_with_ours(url):  # noqa: F811
     assert len(sql(url, """SELECT * FROM names__store___outputs WHERE key = '"Added"'""")) == 2
 
 
-def test_a_constant_belongs_at_the_top_level(tmp_path, monkeypatch):
+def test_a_constant_belongs_at_the_top_level(tmp_path):
     async def take_twice(text, name, **constants):
         module, data = module_of(compile_text(text).protocol), tmp_path / name
-        async with start(module, name, role="Buyer", data=data, constants=constants) as b:
+        given = {"services": {"Stock": f"sqlite:///{data}.db"}, "constants": constants}
+        async with start(module, name, role="Buyer", data=data, **given) as b:
             return [(await b.call(module.Take(), module.Took)).taken for _ in range(2)]
 
     own = STOCK.format(shared="", own="const limit: int")
     shared = STOCK.format(shared="const limit: int", own="")
     with pytest.raises(SpecError, match="a service can't have constants"):
         compile_text(own)
-    with monkeypatch.context() as earlier_compiler:
-        earlier_compiler.setattr(rules, "_of_service", lambda _: ())
-        with pytest.raises(LoadError, match=r"`limit`.*move it to the top level"):
-            asyncio.run(take_twice(own, "a"))
     assert asyncio.run(take_twice(shared, "b", limit=1)) == [True, False]

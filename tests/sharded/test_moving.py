@@ -6,7 +6,7 @@ import shutil
 import subprocess
 import sys
 import threading
-from contextlib import ExitStack, closing, suppress
+from contextlib import ExitStack, closing, nullcontext, suppress
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -71,7 +71,7 @@ def test_a_store_in_one_database_moves_as_check_advises(capsys):
 
 
 @pytest.mark.slow
-def test_a_store_follows_a_switchover_to_a_new_url_as_advised(capsys, caplog):
+def test_a_store_follows_a_switchover_to_a_new_url_as_advised(capsys):
     with PostgreSQL() as primary:
         old = primary.database()
         create(old, b="sqlite:///b.db")
@@ -82,8 +82,7 @@ def test_a_store_follows_a_switchover_to_a_new_url_as_advised(capsys, caplog):
             assert main(["--directory", new, "confirm"]) == 2
             assert f"`set-url a {shown}`, and then `confirm`" in capsys.readouterr().err
             assert main(["--directory", new, "set-url", "a", shown]) == 2
-            advice = capsys.readouterr().err + caplog.text
-            assert "first run `set-url GROUP URL --accept-unclear`" in advice
+            assert "repeat the command with --accept-unclear" in capsys.readouterr().err
             for command in ["set-url", "a", shown, "--accept-unclear"], ["confirm"], ["check"]:
                 assert main(["--directory", new, *command]) == 0
             assert held_by(new) == FULL
@@ -306,7 +305,8 @@ def test_a_move_waits_for_no_archiver_or_idle_replication_client(store, user):
         with (
             subprocess.Popen(archive) as archiver,
             psycopg.connect(server.url(), replication="database"),
-            psycopg.connect(server.url(), replication="true"),
+            # A plain user cannot tell this one from a standby, and is refused.
+            psycopg.connect(server.url(), replication="true") if user == USER else nullcontext(),
         ):
             try:
                 wait_until(lambda: server.sql(STREAMING))
