@@ -22,6 +22,8 @@ Assumed, not proved:
   come up, armed timers fire
 - each of `some_learner_decides` and `every_learner_decides` assumes a stable network: faults end,
   messages arrive before timers fire, and timers keep to their declared delays
+- each of `some_learner_decides` and `every_learner_decides` assumes a quiet network: requests and
+  timers wait until no message or call is in flight
 - each of `some_learner_decides` and `every_learner_decides` assumes instant steps: steps take no
   time, which hides livelocks in which two timers always fire together
 - `every_learner_decides` assumes a fair `Propose`: a node that keeps accepting this request

@@ -25,6 +25,7 @@ Assumed, not proved:
 - `collects` assumes fairness: crashes end, nodes come up, armed timers fire
 - `collects` assumes a stable network: faults end, messages arrive before timers fire, and timers
   keep to their declared delays
+- `collects` assumes a quiet network: requests and timers wait until no message or call is in flight
 - `collects` assumes instant steps: steps take no time, which hides livelocks in which two timers
   always fire together
 

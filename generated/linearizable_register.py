@@ -19,6 +19,7 @@ Assumed, not proved:
 - `answers` assumes fairness: crashes end, nodes come up, armed timers fire
 - `answers` assumes a stable network: faults end, messages arrive before timers fire, and timers
   keep to their declared delays
+- `answers` assumes a quiet network: requests and timers wait until no message or call is in flight
 - `answers` assumes instant steps: steps take no time, which hides livelocks in which two timers
   always fire together
 

@@ -24,6 +24,7 @@ Assumed, not proved:
 - `elects` assumes fairness: crashes end, nodes come up, armed timers fire
 - `elects` assumes a stable network: faults end, messages arrive before timers fire, and timers keep
   to their declared delays
+- `elects` assumes a quiet network: requests and timers wait until no message or call is in flight
 - `elects` assumes instant steps: steps take no time, which hides livelocks in which two timers
   always fire together
 - `elects` assumes random delays: a slower timer does not win the same race for ever

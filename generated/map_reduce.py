@@ -24,6 +24,7 @@ Assumed, not proved:
 - `commits` assumes fairness: crashes end, nodes come up, armed timers fire
 - `commits` assumes a stable network: faults end, messages arrive before timers fire, and timers
   keep to their declared delays
+- `commits` assumes a quiet network: requests and timers wait until no message or call is in flight
 - `commits` assumes instant steps: steps take no time, which hides livelocks in which two timers
   always fire together
 

@@ -18,6 +18,8 @@ Assumed, not proved:
 - `credited_when_stable` assumes fairness: crashes end, nodes come up, armed timers fire
 - `credited_when_stable` assumes a stable network: faults end, messages arrive before timers fire,
   and timers keep to their declared delays
+- `credited_when_stable` assumes a quiet network: requests and timers wait until no message or call
+  is in flight
 - `credited_when_stable` assumes instant steps: steps take no time, which hides livelocks in which
   two timers always fire together
 

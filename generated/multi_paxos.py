@@ -32,6 +32,8 @@ Assumed, not proved:
 - `elects` assumes a fair `Lead`: a node that keeps accepting this request eventually receives it
 - each of `elects`, `decides` and `learners_catch_up` assumes a stable network: faults end, messages
   arrive before timers fire, and timers keep to their declared delays
+- each of `elects`, `decides` and `learners_catch_up` assumes a quiet network: requests and timers
+  wait until no message or call is in flight
 - each of `elects`, `decides` and `learners_catch_up` assumes instant steps: steps take no time,
   which hides livelocks in which two timers always fire together
 - `decides_despite_loss` assumes fairness: crashes and duplicates end, nodes come up, armed timers

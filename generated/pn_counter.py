@@ -17,6 +17,7 @@ Assumed, not proved:
 - `spreads` assumes fairness: crashes end, nodes come up, armed timers fire
 - `spreads` assumes a stable network: faults end, messages arrive before timers fire, and timers
   keep to their declared delays
+- `spreads` assumes a quiet network: requests and timers wait until no message or call is in flight
 - `spreads` assumes instant steps: steps take no time, which hides livelocks in which two timers
   always fire together
 

@@ -30,6 +30,7 @@ Assumed, not proved:
 - `stores` assumes fairness: crashes end, nodes come up, armed timers fire
 - `stores` assumes a stable network: faults end, messages arrive before timers fire, and timers keep
   to their declared delays
+- `stores` assumes a quiet network: requests and timers wait until no message or call is in flight
 - `stores` assumes instant steps: steps take no time, which hides livelocks in which two timers
   always fire together
 

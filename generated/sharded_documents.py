@@ -46,6 +46,8 @@ Assumed, not proved:
   `simulate --call-time MS`
 - `moves_end` assumes a stable network: faults end, messages arrive before timers fire, and timers
   keep to their declared delays
+- `moves_end` assumes a quiet network: requests and timers wait until no message or call is in
+  flight
 - `moves_end` assumes instant steps: steps take no time, which hides livelocks in which two timers
   always fire together
 

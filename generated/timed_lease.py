@@ -27,6 +27,7 @@ Assumed, not proved:
 - `grants` assumes fairness: crashes end, nodes come up, armed timers fire, time passes
 - `grants` assumes a stable network: faults end, messages arrive before timers fire, and timers keep
   to their declared delays
+- `grants` assumes a quiet network: requests and timers wait until no message or call is in flight
 - `grants` assumes instant steps: steps take no time, which hides livelocks in which two timers
   always fire together
 

@@ -16,6 +16,7 @@ Assumed, not proved:
 - `delivers` assumes fairness: crashes end, nodes come up, armed timers fire
 - `delivers` assumes a stable network: faults end, messages arrive before timers fire, and timers
   keep to their declared delays
+- `delivers` assumes a quiet network: requests and timers wait until no message or call is in flight
 - `delivers` assumes instant steps: steps take no time, which hides livelocks in which two timers
   always fire together
 

@@ -20,6 +20,8 @@ Assumed, not proved:
 - each of `elects` and `executes` assumes fairness: crashes end, nodes come up, armed timers fire
 - each of `elects` and `executes` assumes a stable network: faults end, messages arrive before
   timers fire, and timers keep to their declared delays
+- each of `elects` and `executes` assumes a quiet network: requests and timers wait until no message
+  or call is in flight
 - each of `elects` and `executes` assumes instant steps: steps take no time, which hides livelocks
   in which two timers always fire together
 

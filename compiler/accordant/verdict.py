@@ -406,7 +406,8 @@ class Possible(Struct, frozen=True):
     handlers that ran in the deciding instances. `probed`: how far the search from deep states has
     looked; if it could not run, `unprobed` says why. `cautions`: why this pass says little.
     `largest`: the option that selects the largest deciding instance. `is_probe_late`: the search
-    from deep states ran out of time.
+    from deep states ran out of time. `may_miss_branches`: so did the search for the branches in
+    `ran`, or it has failed. `histories`: how far the search for long histories has looked.
     """
 
     instances: tuple[Explored, ...]
@@ -419,6 +420,8 @@ class Possible(Struct, frozen=True):
     cautions: tuple[str, ...] = ()
     largest: tuple[str, ...] = ()
     is_probe_late: bool = False
+    may_miss_branches: bool = False
+    histories: DeepBound | None = None
 
 
 class PossibilityResult(Struct, frozen=True):

@@ -88,8 +88,7 @@ class Objects:
 
 
 def _operation(number: int, call: Call) -> Operation:
-    answered = None if call.answered is None else 2 * call.answered + 1
-    return Operation(str(number), *call.request, 2 * call.invoked, answered, call.answer)
+    return Operation(str(number), *call.request, *call.interval, call.answer)
 
 
 def _flat(shape: Flat, row: Row) -> str:

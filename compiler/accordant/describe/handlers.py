@@ -39,8 +39,11 @@ def handler_list(model: Model, names: Collection[str]) -> str:
     return a_few(handler_titles(model, names))
 
 
-def branch_warning(unrun: Iterable[Branch], every: Collection[Branch]) -> str:
-    """Say which branches were not seen to run. One that was never reached has both outcomes."""
+def branch_warning(unrun: Iterable[Branch], every: Collection[Branch], was_stopped: bool) -> str:
+    """Say which branches were not seen to run. One that was never reached has both outcomes.
+
+    If the search for them `was_stopped`, they may have run all the same.
+    """
     words: dict[str, str] = {}
     for branch in unrun:
         span = branch.span
@@ -50,6 +53,11 @@ def branch_warning(unrun: Iterable[Branch], every: Collection[Branch]) -> str:
         subject = f"{part}`{span.text}` (line {span.line}{where})"
         never = _NEVER_IN_LOOPS if _is_of_loop(span) else _NEVER
         words[subject] = "was never reached" if subject in words else never[branch.outcome]
+    if was_stopped:
+        return (
+            f"it is not known whether the verdict covers each outcome of {', '.join(words)}, "
+            "since the search for the branches that have run was stopped early"
+        )
     named = ", ".join(f"{subject} {never}" for subject, never in words.items())
     return f"in the states that were seen, {named}; the verdict does not cover that case"
 

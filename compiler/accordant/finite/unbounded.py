@@ -10,11 +10,14 @@ universal formula then involves only named values and those of a counterexample.
 values, values differ only in their owners and their relative order. So a counterexample has an
 equivalent among the further values if each choice leaves room on both sides for the later ones,
 which doubles their number for each variable.
+
+An opaque type does not run out of values either. Its unused values are all alike, so a formula is
+evaluated once more, with a further one for each variable that can range over them.
 """
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from functools import cached_property
 from itertools import product
 
@@ -29,7 +32,7 @@ from accordant.finite.steps.successors import extend, machine
 from accordant.finite.structure import Row, Structure, Value
 from accordant.model.formulas.forms import lift_conditionals, negation_normal, quantified, rebuild
 from accordant.model.layout import leaves
-from accordant.model.sorts import SetSort
+from accordant.model.sorts import OpaqueSort, SetSort
 from accordant.model.system import Action, Model
 from accordant.model.term import (
     BOOL,
@@ -45,6 +48,7 @@ from accordant.model.term import (
     conjunction,
     conjuncts,
     implication,
+    subterms,
     symbols_of,
 )
 
@@ -56,14 +60,21 @@ _NESTED = 3
 
 
 class Unbounded:
-    """A formula over `parameters`, to be evaluated in any state."""
+    """A formula over `parameters`, to be evaluated in any state.
 
-    def __init__(self, model: Model, formula: Term, parameters: Sequence[Var] = ()) -> None:
+    Without `more_opaque`, opaque types have only the values of the state.
+    """
+
+    def __init__(
+        self, model: Model, formula: Term, parameters: Sequence[Var] = (), more_opaque: bool = True
+    ) -> None:
         self._model = model
         self._formula = formula
         self._parameters = parameters
         self._holds = machine(model).compile(formula, parameters)
+        self._more_opaque = more_opaque
         self._certain: dict[bool, _Certain] = {}
+        self._further: dict[bool, list[Sort]] = {}
 
     def __call__(self, state: Structure, *values: Value) -> bool | None:
         """Whether it holds for the values of the parameters; None if further ones may matter."""
@@ -71,7 +82,43 @@ class Unbounded:
         if holds not in self._certain:
             normal = negation_normal(lift_conditionals(self._formula), holds)
             self._certain[holds] = _Certain(self._model, normal, self._parameters)
+            self._further[holds] = _open_opaque(self._model, normal) if self._more_opaque else []
+        if further := self._further[holds]:
+            more = with_opaque_values(self._model, state, further)
+            if bool(self._holds(more, *values)) != holds:
+                return None
         return holds if self._certain[holds](state, *values) else None
+
+
+def endless_opaque(model: Model) -> frozenset[Sort]:
+    """Return the opaque sorts that always have a further value.
+
+    The values of a type with a quorum are voters, of which there is a fixed number, as of nodes.
+    No `assume` about constants can range over all values of a type, so none limits their number.
+    """
+    counted = {quorum.of for quorum in model.quorums}
+    opaque = frozenset(declaration.sort for declaration in model.sorts_of(OpaqueSort))
+    return opaque - counted - {model.call_sort}
+
+
+def _open_opaque(model: Model, formula: Term) -> list[Sort]:
+    """Return the sort of each opaque variable for which a further value may make a formula false.
+
+    The formula is in normal form.
+    """
+    sorts = endless_opaque(model)
+    quantifiers = [
+        part
+        for part in subterms(formula)
+        if isinstance(part, Quantified) and any(v.sort in sorts for v in part.variables)
+    ]
+    if all(one.kind == "exists" for one in quantifiers):
+        return []
+    domain = ActiveDomain(sorts, empty_before_use(model))
+    if not any(domain.open(one) for one in quantifiers if one.kind == "forall"):
+        return []
+    variables = {variable for one in quantifiers for variable in domain.open(one)}
+    return sorted((variable.sort for variable in variables), key=str)
 
 
 class _Certain:
@@ -185,14 +232,23 @@ def with_more_values(
     Each round adds one value per owner, or two if the sort has no owners, and one of each `opaque`
     sort. The rows of swept ghosts at these values are unknown; see `swept_above`.
     """
-    for sort in (*model.orders, *opaque):
-        owners: Sequence[Value | None] = (None,) if sort in opaque else (None, None)
+    for sort in model.orders:
+        owners: Sequence[Value | None] = (None, None)
         if sort in model.owners:
             owners = state.carriers[model.owners[sort].result]
         for number, owner in enumerate([*owners] * rounds, len(state.carriers[sort])):
             element = f"further {sort}{number}"
             fixed = _constants_with(model, state, sort, element)
             state = extend(model, state, sort, element, owner=owner, constants=fixed)
+    return with_opaque_values(model, state, [*opaque] * rounds)
+
+
+def with_opaque_values(model: Model, state: Structure, sorts: Iterable[Sort]) -> Structure:
+    """Return the state with one more value for each mention of an opaque sort."""
+    for sort in sorts:
+        element = f"further {sort}{len(state.carriers[sort])}"
+        fixed = _constants_with(model, state, sort, element)
+        state = extend(model, state, sort, element, constants=fixed)
     return state
 
 

@@ -339,6 +339,7 @@ def _stable_network(model: Model, claim: Eventuality, proved: bool) -> Iterator[
         "assumes a stable network: faults end, messages arrive before timers fire, "
         "and timers keep to their declared delays"
     )
+    yield from _quiet_network(model)
     yield (
         "assumes instant steps: steps take no time, "
         "which hides livelocks in which two timers always fire together"
@@ -346,6 +347,17 @@ def _stable_network(model: Model, claim: Eventuality, proved: bool) -> Iterator[
     timers = model.timers
     if not proved and any(b.is_random and a.delay[1] < b.delay[0] for a in timers for b in timers):
         yield "assumes random delays: a slower timer does not win the same race for ever"
+
+
+def _quiet_network(model: Model) -> Iterator[str]:
+    """Yield what waits on a stable network. The call of a public operation does not."""
+    exempt = {name for site in model.calls for name in site.requests}
+    exempt.update(one.request for one in model.public)
+    waiting = ["requests"] if any(one.name not in exempt for one in model.requests) else []
+    waiting += ["timers"] if model.timers else []
+    if waiting and (model.messages or model.calls):
+        until = "until no message or call is in flight"
+        yield f"assumes a quiet network: {_listed(waiting)} wait {until}"
 
 
 # --- places and words --------------------------------------------------------------------------

@@ -653,12 +653,20 @@ class Model(Struct, frozen=True):
         of_calls = {name for site in self.calls for name in (site.call, site.returns)}
         return of_calls | {one.returns for one in self.public}
 
+    def is_public_call(self, action: Action) -> bool:
+        """Whether an action is the call of a public operation by other code."""
+        trigger = action.trigger
+        requests = (one.request for one in self.public)
+        return isinstance(trigger, Requested) and trigger.request in requests
+
     def resumes(self, action: Action) -> Task | None:
         """Return the task that an action continues after an `await`, if it does."""
         for task in (task for task in self.tasks if task.role == action.role):
             sites = (c for c in self.calls if (c.role, c.task) == (task.role, task.name))
+            # A model lacks the sort of a task that was sliced away.
+            labels = self.enums.get(Sort(f"{task.role}.{task.name}"), ())
             match action.trigger:
-                case TimedOut(timer=name) if name in self.enums[Sort(f"{task.role}.{task.name}")]:
+                case TimedOut(timer=name) if name in labels:
                     return task
                 case Requested(request=name) if any(name in (c.answered, c.unknown) for c in sites):
                     return task

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
+from functools import partial
 
 from msgspec.structs import replace
 
@@ -59,13 +60,13 @@ def shortened(model: Model, scope: Scope, trace: Trace, broken: str) -> tuple[Sc
     shorter = replay(model, start, shrunk(trace.steps, violating))
     if shorter is None or broken not in violations(model, shorter):
         raise ReplayError("an execution does not replay without some of its steps")
-    scope, shorter = _with_fewer_values(model, scope, shorter, broken)
+    scope, shorter = with_fewer_values(model, scope, shorter, partial(_violates, model, broken))
     bound = f"with {scope.describe(model)}, no single step can be removed"
     return scope, Reachable(broken, replace(shorter, parameters=scope.parameters), bound)
 
 
-def _with_fewer_values(
-    model: Model, scope: Scope, trace: Trace, broken: str
+def with_fewer_values(
+    model: Model, scope: Scope, trace: Trace, violates: Callable[[Trace], bool]
 ) -> tuple[Scope, Trace]:
     """Remove the nodes and values that the execution does not use, if it still replays."""
     start, spare = trace.states[0], _spare(model)
@@ -83,20 +84,22 @@ def _with_fewer_values(
                 v for v in gone if all((sort, w) not in used for w in values[values.index(v) :])
             ]
         smaller = replay(model, without_elements(start, sort, gone), trace.steps) if gone else None
-        if smaller is not None and _is_counterexample(model, smaller, broken):
+        if smaller is not None and violates(smaller) and _is_execution(model, smaller):
             start, trace = smaller.states[0], smaller
             scope = scope.resized(sort.name, len(values) - len(gone))
     return scope, trace
 
 
-def _is_counterexample(model: Model, trace: Trace, broken: str) -> bool:
-    """Whether replayed steps refute a claim. Replay trusts their start, and ignores priority."""
+def _violates(model: Model, name: str, trace: Trace) -> bool:
+    return name in violations(model, trace) and is_broken(model, name, trace)
+
+
+def _is_execution(model: Model, trace: Trace) -> bool:
+    """Whether replayed steps are an execution. Replay trusts their start, and ignores priority."""
     start = trace.states[0]
     assumed = (axiom.formula for axiom in model.axioms if axiom.origin == "assumption")
     return (
-        broken in violations(model, trace)
-        and is_broken(model, broken, trace)
-        and all(evaluate(formula, start, {}) for formula in assumed)
+        all(evaluate(formula, start, {}) for formula in assumed)
         and is_initial(model, start)
         and respects_priority(model, trace)
     )

@@ -110,6 +110,10 @@ _SECTIONS = (
                 "accordant.modelcheck.linearizability.slots.MOST_OPERATIONS",
             ),
             _Limit(
+                "operations of a history in the random search for linearizability",
+                "accordant.modelcheck.linearizability.long_histories.LONGEST",
+            ),
+            _Limit(
                 "value of a counter in a log that `check-trace` reads",
                 "accordant.conformance.logs.nodes.LARGEST_COUNTER",
             ),

@@ -11,6 +11,9 @@ Calls are like messages, and each is answered. Those that were delayed before th
 unknown at once, and never land. A long series of calls takes time, so that a task that polls
 without sleeping does not stop the clocks. A call to a silent service ends as unknown, after a time.
 
+Other code can call public operations between any two steps. Each kind of step is then followed by
+the same call throughout the phase, or by none. Calls at random moments would hardly starve a task.
+
 A schedule can give calls a duration. Each operation then runs at the start, in the middle or at the
 end of it, the same throughout the phase. It can also let clocks drift; see `stable_time.py`.
 """
@@ -72,6 +75,9 @@ _TRIES: Final = 20
 
 _OFFERS: Final = 3
 """How often each fair request is made of each node in a round."""
+
+_FOLLOWED: Final = 0.5
+"""The share of the kinds of steps after which other code calls a public operation, if it does."""
 
 _STREAK: Final = 64
 """A call takes one millisecond for every so many calls that its task has made in a row."""
@@ -185,13 +191,15 @@ class Fairness:
 
     `silent` nodes take no step, and the `muted` timers never fire. `fair` has the names of the
     requests that clients keep making, and of the questions that get every answer. The
-    `unrecovered` nodes stay down if they are down.
+    `unrecovered` nodes stay down if they are down. `is_called` says that other code keeps calling
+    public operations.
     """
 
     silent: Collection[NodeId] = ()
     muted: Collection[str] = ()
     fair: Collection[str] = ()
     unrecovered: Collection[NodeId] = ()
+    is_called: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -239,6 +247,10 @@ class StablePhase:
         self._application = RandomApplication(module, schedule.cluster)
         self._types, self._members = Types(module), by_role(module, schedule.cluster)
         self._offered = [class_ for n, class_ in module.REQUESTS.items() if n in fairness.fair]
+        public = self._types.calls.public.values() if fairness.is_called else ()
+        self._public = [one.runs for one in public if one.changes]
+        self._following: dict[type, Request | None] = {}
+        self._last_kind: type | None = Start
         self._seen: dict[Shape, list[object]] = defaultdict(list)
         self._requests: list[Request] = []
         self._offered_at = -1
@@ -275,10 +287,13 @@ class StablePhase:
 
     def next(self) -> Entry | None:
         """Return the step to take next; None if nothing can happen unless time passes."""
+        if (call := self._public_call()) is not None:
+            return call
         at_once = self._startup() or self._delivery() or self._call() or self._request()
         step = at_once or self._timeout()
         if step is not None:
             self._note(step)
+            self._last_kind = _kind(step)
         return step
 
     def wait(self, milliseconds: int) -> Tick:
@@ -309,6 +324,18 @@ class StablePhase:
         """Whether only timers are left: no node has to start, and no message or call is owed."""
         callers = {one.call.caller for one in self._player.calls.awaited.values()}
         return self.all_up and not self._player.undelivered and callers <= self._absent
+
+    def _public_call(self) -> Handled | None:
+        """Return the call that other code makes after the last step, if any."""
+        kind, self._last_kind = self._last_kind, None
+        if kind is None or not self._public:
+            return None
+        if kind not in self._following:
+            calls = [*self._drawn(self._random.choice(self._public))]
+            is_followed = calls and self._random.random() < _FOLLOWED
+            self._following[kind] = self._random.choice(calls) if is_followed else None
+        call = self._following[kind]
+        return call and self.allowed(call)
 
     def _startup(self) -> Step | None:
         player = self._player
@@ -464,13 +491,18 @@ class StablePhase:
             yield key, self._application.answer(node, name, None, random)
 
     def _note(self, step: Entry) -> None:
-        """Remember the values in an event, for the fields of fair requests."""
-        if self._offered and isinstance(step, Deliver | Request):
+        """Remember the values in an event, for the fields of fair requests and public calls."""
+        if (self._offered or self._public) and isinstance(step, Deliver | Request):
             content = step.message if isinstance(step, Deliver) else step.request
             collect_values(self._types.of_class(type(content)), content, self._seen)
 
     def _offers(self) -> Iterator[Request]:
-        """Yield the fair requests of a round, mostly with values that have occurred in the run."""
+        """Yield the fair requests of a round."""
+        for class_ in self._offered:
+            yield from self._drawn(class_)
+
+    def _drawn(self, class_: type) -> Iterator[Request]:
+        """Yield some requests for each node that takes them, mostly with values of the run."""
         random = self._random
         for values in self._seen.values():
             values[:] = dict.fromkeys(values)
@@ -480,10 +512,18 @@ class StablePhase:
                 return random.choice(self._seen[shape])
             return drawer(shape, self._members, Pool())(random)
 
-        for class_ in self._offered:
-            parts = self._types.of_class(class_).parts
-            for node in self._player.nodes.values():
-                takes = self._types.handlers(self._module.ROLES[node.role], class_)
-                for _ in range(_OFFERS if parts else 1) if takes else ():
-                    if node.id not in self._absent:
-                        yield Request(node.id, class_(*map(value, parts)))
+        parts = self._types.of_class(class_).parts
+        for node in self._player.nodes.values():
+            takes = self._types.handlers(self._module.ROLES[node.role], class_)
+            for _ in range(_OFFERS if parts else 1) if takes else ():
+                if node.id not in self._absent:
+                    yield Request(node.id, class_(*map(value, parts)))
+
+
+def _kind(step: Entry) -> type:
+    """Return the class of a step's message, request or timer, or else that of the step."""
+    match step:
+        case Deliver(message=content) | Request(request=content) | Timeout(timer=content):
+            return type(content)
+        case _:
+            return type(step)

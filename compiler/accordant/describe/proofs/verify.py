@@ -28,7 +28,7 @@ from accordant.model.system import Axiom, Eventuality, Linearizability, Model, P
 from accordant.model.term import Symbol, symbols_of
 from accordant.model.text import show_condition
 from accordant.prove.effort.stopped_checks import LONG_LOOK
-from accordant.report.text.instances import MONOTONE, seen, skipped
+from accordant.report.text.instances import MONOTONE, deep_text, seen, skipped
 from accordant.report.text.outlines import outline_of
 from accordant.report.text.plurals import plural
 from accordant.verdict import (
@@ -425,7 +425,9 @@ def _linearizable(model: Model, path: str, result: LinearizabilityResult) -> doc
         for i in checked.skipped
     ]
     if checked.deep is not None:
-        remarks.append(f"no counterexample in a deep search with {checked.deep.sizes[0]}")
+        remarks.append(f"no counterexample in a deep search: {deep_text(checked.deep)}")
+    if isinstance(verdict, Possible) and (long := common.deep(verdict.histories)) is not None:
+        remarks.append(f"no counterexample in long random histories: {deep_text(long)}")
     if result.status in ("holds", "unknown") and marks is not None:
         why = "their obligation is not proved"
         if result.misplaced is not None:

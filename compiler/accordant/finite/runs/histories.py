@@ -31,6 +31,11 @@ class Call:
     answer: Signal | None = None
     answered: int | None = None
 
+    @property
+    def interval(self) -> tuple[int, int | None]:
+        """Its start and end, on a scale on which operations that meet in one step overlap."""
+        return 2 * self.invoked, None if self.answered is None else 2 * self.answered + 1
+
 
 @dataclass(frozen=True, slots=True)
 class Stray:

@@ -165,10 +165,10 @@ def _loses_one(step: Step, row: tuple[Var, ...], formula: Term) -> Term:
 def every(proof: Proof, name: str, written: ProofStep) -> Proof:
     """`every M shrinks y where F` is about an instant with infinitely many steps.
 
-    In a tail of that instant, all steps have `StableTime.endless` causes. None of these adds to
-    this finite set, and one for `M` takes from it if it causes another event. So in a shorter tail
-    the set is constant and `M` causes nothing. Once no cause is endless, there is no such instant,
-    and time passes.
+    In a tail of that instant, all steps have `StableTime.endless` causes, or are calls of public
+    operations. None of these adds to this finite set, and one for `M` takes from it if it causes
+    another event. So in a shorter tail the set is constant and `M` causes nothing. Once no cause is
+    endless, there is no such instant, and time passes.
 
     An `every` that precedes another for `M` only shows that its set is constant in a shorter tail.
     """
@@ -182,7 +182,11 @@ def every(proof: Proof, name: str, written: ProofStep) -> Proof:
     if not may_be_needless and not any(endless.get(cause) for cause in named):
         help_ = "with `when stable`, name a message, timer or task that can lead to itself"
         raise wrong_form(written, f"`{written.name}` cannot keep time from passing", help_)
-    steps = [step for step in proof.tail if time.cause_of(step.action) in endless]
+    steps = [
+        step
+        for step in proof.tail
+        if time.cause_of(step.action) in endless or proof.model.is_public_call(step.action)
+    ]
     row, formula = _finite_set(proof, written)
     for step in steps:
         if step.changes(formula):

@@ -3,6 +3,9 @@
 Time passes only if no instant has infinitely many steps (`why_endless`), and no message is held up
 (`why_held_up`, `unblocked`). Until that is known, no timer, request or deadline is awaited.
 
+Other code can call a public operation between any two steps, also infinitely often in one instant.
+Such a call causes nothing, and does not count among the steps that keep time from passing.
+
 A *cause* is the name of a message, timer or call: see `cause_of`.
 """
 
@@ -79,9 +82,12 @@ class StableTime:
     def when_quiet(self, step: Step) -> Step:
         """Return a step that waits for all that is in flight, if it is a timeout, request or tick.
 
-        A node that is not correct, or a timer that the claim does without, need not wait.
+        A node that is not correct, or a timer that the claim does without, need not wait. Nor does
+        the call of a public operation.
         """
         action = step.action
+        if self._context.model.is_public_call(action):
+            return step
         match action.trigger:
             case TimedOut(timer=name):
                 waits = name not in self._context.claim.without

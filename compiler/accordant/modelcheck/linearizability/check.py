@@ -8,7 +8,8 @@ states, never seconds, so that a slow machine gives `unknown` and not a weaker `
 One node is trivially consistent with itself. So the claim holds only if operations are answered in
 complete instances with two different numbers of nodes, and with two values of each parameter, as
 far as the spec and the given sizes allow them. Even so, all quorums may be the same there. So
-the deep search of larger instances has the last word.
+the deep search of larger instances has the last word: first with few operations, guided by novelty,
+and then with many (see `long_histories`).
 
 Needed by tests/features/linearizability/specs/tickets.accord.
 """
@@ -40,6 +41,7 @@ from accordant.modelcheck.explicit.exhaustive import begin, shortest_bound
 from accordant.modelcheck.instances.enumeration import operation_scopes
 from accordant.modelcheck.instances.scope import Scope, voters_of
 from accordant.modelcheck.instances.thresholds import beyond_thresholds
+from accordant.modelcheck.linearizability.long_histories import LongHistories
 from accordant.modelcheck.linearizability.slots import (
     MOST_OPERATIONS,
     OPERATIONS,
@@ -303,11 +305,20 @@ class _Survey:
                 return confirmed(derived, found)
             has_begun = search.deep.bound is not None and search.deep.bound.steps > 0
             obstacle = "" if has_begun else "no larger instance could be searched"
+        long, histories = LongHistories(self._model, self._claim, seed, self._sizes), None
+        with heuristic("the search for long histories"):
+            if (violation := long.violation()) is not None:
+                return confirmed(self._model, violation)
+            histories = long.bound
         if isinstance(verdict, Unknown):
             return verdict
         if time_left() <= 0:
             raise OutOfTime
-        return replace(verdict, probed=None if obstacle else search.deep.bound, unprobed=obstacle)
+        if (probed := None if obstacle else search.deep.bound) is not None:
+            sizes = (f"{one}, up to {count} operations" for one in probed.sizes)
+            probed = replace(probed, sizes=tuple(sizes))
+        obstacle = obstacle or ("" if histories else "no long history could be checked")
+        return replace(verdict, probed=probed, histories=histories, unprobed=obstacle)
 
     def _instance(
         self, model: Model, scope: Scope, count: int, large: bool, last: bool

@@ -5,7 +5,8 @@ or range may be enough. A budget only removes steps. It removes none that fairne
 fair cycle of the bounded model is one of the original:
 
 - A crash or a request needs one of its budget. A crash of a role that `stops` and a `fair` request
-  are free. All handlers of an event have the same condition, so none gives way to a later one.
+  are free, and so is the call of a public operation, which is never assumed to stop. All handlers
+  of an event have the same condition, so none gives way to a later one.
 - A *duplicate* is the delivery of a message that was not sent since its last delivery. Fair loss
   asks nothing of such a message. Only messages whose handlers can make something grow are counted.
 - A timeout that sends on a link with a capacity waits while some link has more equal messages than
@@ -129,9 +130,9 @@ class Budget:
 
     def _spends(self, model: Model, action: Action) -> str:
         """Return the name of the budget from which every such step is paid, if there is one."""
-        free = (*self._claim.fair, *(name for site in model.calls for name in site.requests))
-        if isinstance(action.trigger, Requested) and action.trigger.request not in free:
-            return REQUESTS
+        if isinstance(action.trigger, Requested):
+            is_counted = action.trigger.request in counted_requests(model, self._claim)
+            return REQUESTS if is_counted else ""
         return CRASHES if action.trigger == Crashed(stops=False) else ""
 
     def _offers(self, model: Model) -> bool:
@@ -158,6 +159,13 @@ class Budget:
             others = (*row[:column], *row[column + 1 :])
             cases.append(exists((*others, *at), conjunction((*copies, *ascending))))
         return disjunction(cases)
+
+
+def counted_requests(model: Model, claim: Eventuality) -> list[str]:
+    """Return the names of the requests that a budget limits."""
+    of_calls = (name for site in model.calls for name in site.requests)
+    free = {*claim.fair, *of_calls, *(one.request for one in model.public)}
+    return [one.name for one in model.requests if one.name not in free]
 
 
 def timers_wait(model: Model) -> bool:

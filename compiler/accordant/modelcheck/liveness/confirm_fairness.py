@@ -5,7 +5,7 @@ labels of `fairness` nor `Action.takers`. It reads the guards of the spec's own 
 that have further ordered and fresh values and more room on links. Integers and lists have no bounds
 in the evaluator, and every set exists. So a step that only lacks a value in the instance is enabled
 here. The values of a fair request cannot be listed if their type is unbounded, so the solver
-decides about those.
+decides about those. A fair request can also name opaque values that the instance lacks.
 
 A loop may repeat with new values each time, and a lasso shows one repetition. Events that differ
 only in such *moving* values are therefore alike: if the loop serves one, a later repetition may
@@ -27,7 +27,12 @@ from accordant.finite.domains.clock_taint import has_ticks
 from accordant.finite.evaluate import carrier, environments, evaluate
 from accordant.finite.steps.priority import event_fields, event_inputs, event_key
 from accordant.finite.structure import Row, Structure, Value
-from accordant.finite.unbounded import with_more_values
+from accordant.finite.unbounded import (
+    endless_opaque,
+    with_more_sets,
+    with_more_values,
+    with_opaque_values,
+)
 from accordant.model.answers import answers_in, may_decline
 from accordant.model.system import (
     Action,
@@ -152,6 +157,14 @@ class _Lasso:
         for action in model.actions:
             if not action.raises and not isinstance(action.trigger, Forged | Ticked | Crashed):
                 self._handlers.setdefault((action.role, event_key(action)), []).append(action)
+        self._named = [  # one for each further value that a fair request can name
+            sort
+            for handler, *_ in self._handlers.values()
+            if _request(handler) in claim.fair
+            for variable in event_inputs(handler)
+            for sort in sorts_in(model, variable.sort)
+            if sort in endless_opaque(model)
+        ]
         moving = {*map(Sort, endless.raised)}
         self._raised = self._holding(moving)
         if has_ticks(model):
@@ -190,9 +203,14 @@ class _Lasso:
         """Return a state with values for the fields of an event, and `further` ones above them."""
         if (state, further) not in self._larger:
             drawn = list(drawn_sorts(self._model))
-            larger = with_more_values(self._model, self._states[state], 1 + further, drawn)
+            larger = with_more_values(self._model, self._with_named(state), 1 + further, drawn)
             self._larger[state, further] = larger
         return self._larger[state, further]
+
+    def _with_named(self, state: int) -> Structure:
+        """Return a state with the opaque values that a fair request can name for the first time."""
+        larger = with_opaque_values(self._model, self._states[state], self._named)
+        return (with_more_sets(self._model, larger) if self._named else None) or larger
 
     def _holds(self, action: Action, parts: Iterable[Term], state: int, known: _Known) -> bool:
         """Whether conditions of an action can be met, given all the values that it may need."""
@@ -365,7 +383,9 @@ class _Lasso:
         steps = self._taking(handlers[0], self._loop)
         taken = [self._row(n, _event(self._steps[n].action)) for n in steps]
         due = {row for one in handlers for row in self._candidates(one, _event(one), {})}
-        if self._starved(columns, due, taken, is_enabled):
+        starved = self._starved(columns, due, taken, is_enabled)
+        # A request with a further value is accepted almost everywhere, but often has no effect.
+        if starved and (not self._named or self._omitted(handlers) is not None):
             yield f"the fair request `{name}` would be accepted, and is never made"
 
     def omitted_integers(self) -> Iterator[int]:
@@ -384,11 +404,11 @@ class _Lasso:
 
         own = self._taking(handlers[0], self._loop)
         moments = [
-            Moment(self._states[n], self._steps[n] if n in own else None)
+            Moment(self._with_named(n), self._steps[n] if n in own else None)
             for n in self._loop
             if not self._stable or self._is_quiet(n)
         ]
-        moments = moments or [Moment(self._states[-1], None)]
+        moments = moments or [Moment(self._with_named(-1), None)]
         request = FairRequest(
             self._model, self._claim, handlers, moments, self._raised, self._mattering()
         )
@@ -407,7 +427,8 @@ class _Lasso:
         """Whether a stable network has nothing in flight before a step."""
         action = self._steps[step].action
         of_calls = {name for site in self._model.calls for name in site.requests}
-        return self._takes_time(action) or _request(action) not in (None, *of_calls)
+        is_request = _request(action) not in (None, *of_calls)
+        return self._takes_time(action) or (is_request and not self._model.is_public_call(action))
 
     def _candidates(self, action: Action, event: Sequence[Var], known: _Known) -> set[Row]:
         """Return events of correct nodes, among them those that are enabled as the loop begins."""

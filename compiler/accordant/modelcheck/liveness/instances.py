@@ -150,6 +150,7 @@ class Prober(Protocol):
     was_due: bool
     bound: DeepBound | None
     obstacle: str
+    doubt: Unknown | None
 
     def run(self, survey: Survey) -> Reachable | None:
         """Return a counterexample, if there is one."""
@@ -167,6 +168,7 @@ class Survey:
     that have run out of time, by their keys in the cache; `cached` continues them. `probe`: the
     search from deep states, if one is wanted. `ran`: the handlers that have run in each instance.
     `branches`: a pass also lists those of them that have run in an instance that decides it.
+    `doubt`: the verdict in place of a pass, if `check` has seen a state that may violate the claim.
     """
 
     model: Model
@@ -186,6 +188,7 @@ class Survey:
     probe: Prober | None = None
     ran: dict[Scope, set[str]] = field(default_factory=dict)
     branches: Mapping[str, Branch] = field(default_factory=dict)
+    doubt: Unknown | None = None
     _large: bool = False
     _joins: bool = True
     _budgeted: bool = False  # whether an instance has needed a budget, and fitted with one
@@ -318,37 +321,44 @@ class Survey:
             reason = f"out of memory {self._stage}; lower --liveness-states"
             return Unknown(reason, held=self.held(), cause=Cause.MEMORY)
         if isinstance(verdict, Possible) and self.branches:
-            ran = self._branches_run(max(_BRANCH_WORK, meter().done - begun))
-            return replace(verdict, ran=(*verdict.ran, *ran))
+            return self._with_branches(verdict, max(_BRANCH_WORK, meter().done - begun))
         return verdict
 
-    def _branches_run(self, work: float) -> list[str]:
-        """Return the branches that are seen to run. That takes nothing from any verdict's work."""
-        unseen = dict(self.branches)
+    def _with_branches(self, verdict: Possible, work: float) -> Possible:
+        """Add the branches that are seen to run. That takes nothing from any verdict's work."""
+        unseen, has_ended = dict(self.branches), False
         own = self.forked()
         guarded = heuristic("the search for the branches that have run")
         with uncounted(), optional_time() as end, guarded, suppress(OutOfTime, MemoryError):
             own.deadline = end.after_work(work)
-            for scope in sorted(self.deciding, key=self._cost_of_branches):
-                limited(None, partial(own._see_branches, scope, unseen))
+            scopes = sorted(self.deciding, key=self._cost_of_branches)
+            searched = [limited(None, partial(own._see_branches, one, unseen)) for one in scopes]
+            has_ended = all(searched)
         self._was_hurried = bool(unseen) and end.seconds_left <= 0
-        return [name for name in self.branches if name not in unseen]
+        ran = (*verdict.ran, *(name for name in self.branches if name not in unseen))
+        return replace(verdict, ran=ran, may_miss_branches=not has_ended)
 
     def _cost_of_branches(self, scope: Scope) -> tuple[bool, int]:
         """Order instances: those that need no compiling, and then those that show most."""
         states = self.explored[scope].states
         return states > _UNCOMPILED, -states
 
-    def _see_branches(self, scope: Scope, unseen: dict[str, Branch]) -> None:
-        """Remove the branches that run in an instance. Raises `OutOfTime`."""
+    def _see_branches(self, scope: Scope, unseen: dict[str, Branch]) -> bool:
+        """Remove the branches that run in an instance; return whether all of it could be searched.
+
+        Raises `OutOfTime`.
+        """
         is_large = self.explored[scope].states > _UNCOMPILED
         for start in self.initial_states(scope) or () if unseen else ():
             asked = with_sensors(self.asked_in(scope), unseen)
-            with suppress(TooLarge, Unsupported):
+            try:
                 instance = Instance(asked, self._start(scope, start), is_large, self.precision)
                 note_branches(instance, unseen, self.states, self.deadline)
+            except (TooLarge, Unsupported):
+                return False
             if not unseen:
-                return
+                break
+        return True
 
     def _verdict(self) -> Verdict:
         """Return the verdict of the small instances, unless another search finds a counterexample.
@@ -372,6 +382,8 @@ class Survey:
                     return found
                 verdict = found or verdict
         assert verdict is not None
+        if isinstance(verdict, Possible) and probe.doubt is not None:
+            return probe.doubt
         if isinstance(verdict, Possible):
             is_late = not probe.has_ended
             obstacle = LATE if is_late else probe.obstacle

@@ -15,7 +15,9 @@ Of several handlers that accept an event only the first takes it, as in generate
 **What is guaranteed.** "Fails" is certain for its instance, because states that were not expanded
 count as reaching F. "Holds" is said only of instances that were explored completely. An instance
 truncates ordered types, so a state is stuck only if it stays so with any number of greater values
-(see `cutoff`), and likewise of fresh values. If that cannot be decided, the verdict is unknown.
+(see `cutoff`), and likewise of fresh values and of those that callers name (see `named_values`).
+If that cannot be decided, the verdict is unknown. So it is if a state of any instance or of the
+deep search misses F with several further values, and is not shown to be stuck.
 Nor is a state stuck if a step from it leaves the instance's ranges, or if other integers, lists or
 maps as inputs might help.
 
@@ -26,7 +28,7 @@ Needed by tests/modelcheck/liveness/possible_pick.accord.
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from functools import cached_property
 
 from msgspec.structs import replace
@@ -40,16 +42,17 @@ from accordant.finite.domains.settings import settled_inputs
 from accordant.finite.evaluate import evaluate
 from accordant.finite.runs.sweeps import swept_above
 from accordant.finite.steps.priority import HandlerPriority, after_questions, event_inputs
+from accordant.finite.steps.stepping import Change
 from accordant.finite.steps.successors import (
     machine,
 )
-from accordant.finite.structure import Row, Structure
+from accordant.finite.structure import Row, Structure, Value
 from accordant.finite.unbounded import Unbounded, with_more_sets, with_more_values
 from accordant.model.formulas.substitute import bound_variables
 from accordant.model.layout import leaves
 from accordant.model.sorts import SetSort
 from accordant.model.system import Action, Crashed, Forged, Model, Possibility
-from accordant.model.term import INT, Sort, Symbol, Term, symbols_of
+from accordant.model.term import INT, Sort, Symbol, Term, Var, symbols_of
 from accordant.modelcheck import LIVENESS_STATES
 from accordant.modelcheck.code_parts import Branch
 from accordant.modelcheck.instances.cutoff import NOTHING, SpareValues
@@ -71,6 +74,7 @@ from accordant.modelcheck.liveness.instances import Prober, Survey, with_ticks
 from accordant.modelcheck.liveness.labelled import Instance
 from accordant.modelcheck.liveness.links import with_endless_copies
 from accordant.modelcheck.liveness.loss import LOSS, with_loss
+from accordant.modelcheck.liveness.named_values import NamedValues
 from accordant.modelcheck.liveness.picks import orders, other_pick, with_orders
 from accordant.modelcheck.liveness.refusals import Refusal, placed
 from accordant.modelcheck.liveness.state_graph import EXPANSION
@@ -92,6 +96,9 @@ _FURTHER = 4_000
 
 _ROUNDS = (1, 2, 4, 8)
 """The numbers of further ordered values per owner that are tried for a stuck state."""
+
+_SUSPECT = 2
+"""The claim does not pass if a state misses its formula with so many further values."""
 
 _MOST_UNDECIDED = 8
 """After this many stuck states stay undecided, no more are tried with further values."""
@@ -201,6 +208,9 @@ class _Reachability(Survey):
         self.possibility = claim
         self._always_tried = set(setting_values(model))  # the integers that every instance has
         self._first_undecided: int | None = None  # a state that may be stuck
+        self._suspect: int | None = None  # one that several further values have not helped
+        self._is_suspect = False  # whether that is so of the last one that was tried
+        self._further = 0  # the named values with which the last one was tried
         self._undecided = 0  # stuck states of the instance that more values may help
         self._effort = 0.0  # states that the evaluator may still look at
 
@@ -211,7 +221,6 @@ class _Reachability(Survey):
         self, instance: Instance, scope: Scope, needed: bool
     ) -> Reachable | Unknown | set[str]:
         self._undecided, self._effort = 0, float("inf") if needed else _OPTIONAL
-        self._first_undecided = None
         if not all(mark.before for mark in instance.space.marks):
             self.tested.add(scope)
         stuck, searched = self._stuck(instance), instance.describe(scope.describe(self.model))
@@ -219,20 +228,32 @@ class _Reachability(Survey):
             trace = instance.trace(self.shown, self._steps(instance, stuck))
             if instance.space.complete and not self._undecided and not instance.cut_states():
                 searched += ", no execution to such a state is shorter"
+            if self._further:
+                names = " and ".join(sort.name for sort in self.named.sorts)
+                searched += f"; up to {self._further} further values of {names} do not help"
             trace = replace(trace, parameters=scope.parameters)
             return Reachable(self.possibility.name, trace, searched)
+        if self._suspect is not None:
+            self.doubt = self.doubt or self._unknown(instance, self._suspect, searched)
         if not self._undecided or not instance.space.complete:
             return set()
         self.open.add(scope)
+        if not needed:
+            return self._lacks()
+        return self._unknown(instance, self._first_undecided or 0, searched)
+
+    def _lacks(self) -> set[str]:
+        """Return the names of the types of which further values may help."""
         computed = computed_sorts(self.model)
         further = [d.sort for d in self.model.sorts if d.truncated and d.sort not in computed]
         further += [v.sort for action in self.helping for v in inputs(action, computed - {INT})]
-        further += [value.sort for value in self._in_use]
+        further += [*(value.sort for value in self._in_use), *self.named.sorts]
         integers = INT in sorts_inside(self.model, *self.lacking)
-        lacks = {sort.name for sort in further} | ({"integer"} if integers else set())
-        if not needed:
-            return lacks
-        steps = self._steps(instance, self._first_undecided or 0)
+        return {sort.name for sort in further} | ({"integer"} if integers else set())
+
+    def _unknown(self, instance: Instance, state: int, searched: str) -> Unknown:
+        """Return the verdict on a state that may be stuck."""
+        steps, lacks = self._steps(instance, state), self._lacks()
         where = (
             f"after {', '.join(named(self.model, s.action) for s in steps)}"
             if steps
@@ -249,11 +270,11 @@ class _Reachability(Survey):
     def is_stuck(self, instance: Instance, row: Row) -> bool:
         self._undecided = 0
         self._effort = _OPTIONAL
-        return self._stuck(instance) is not None
+        return self._stuck(instance) is not None or self._suspect is not None
 
     def conclude(self) -> Unknown | None:
         if self.deciding:
-            return None
+            return self.doubt
         if self.tested.isdisjoint(self.explored):
             return self.untested("the formula holds in every state")
         return Unknown(
@@ -268,6 +289,7 @@ class _Reachability(Survey):
     def _stuck(self, instance: Instance) -> int | None:
         """Return the first state from which the formula is certainly unreachable, if any."""
         space = instance.space
+        self._first_undecided = self._suspect = None
         good = bytearray(len(space.states))
         space.spread(good, range(len(space.marks), len(good)))  # unexpanded, so they may reach it
         space.spread(good, instance.cut_states())
@@ -290,13 +312,14 @@ class _Reachability(Survey):
         return None
 
     def _is_stuck(self, instance: Instance, state: int, good: bytearray) -> bool:
-        """Whether more values of the ordered sorts do not help; else mark the state as good."""
-        if not (self.model.orders or self.lacking or self._in_use):
+        """Whether more values do not help; else mark the state as good."""
+        if not (self.model.orders or self.lacking or self._in_use or self.named.sorts):
             return True
-        escapes = None
+        escapes, self._is_suspect = None, False
         if not self.lacking and self._undecided < _MOST_UNDECIDED and self._effort > 0:
             stuck = instance.state(self.model, state)
             if self.relaxed is not None and self.relaxed._escapes_with_more(stuck) is False:
+                self._further = self.relaxed._further
                 return True
             escapes = self._escapes_with_more(stuck)
         if escapes is False:
@@ -304,19 +327,36 @@ class _Reachability(Survey):
         self._undecided += escapes is None
         if escapes is None and self._first_undecided is None:
             self._first_undecided = state
+        if escapes is None and self._is_suspect:
+            self._suspect = state
         instance.space.spread(good, [state])
         return False
 
     def _escapes_with_more(self, state: Structure) -> bool | None:
-        """Whether more values of the ordered sorts help; None if that is undecided."""
+        """Whether more values help; None if that is undecided."""
         if self.reads_swept_ghost:
             return None
+        escapes: bool | None = False
+        more = state
+        if self.model.orders or self._in_use:
+            escapes, more = self._escapes_with_raised(state)
+        were_added = {value.sort for value in self._in_use}.issuperset(self.named.sorts)
+        if escapes or not self.named.sorts or (escapes is None and were_added):
+            return escapes
+        with_named, tried = self.named.escapes(more, self.certainly, self._successors)
+        self._further = tried
+        self._is_suspect = tried >= _SUSPECT and (self._is_suspect or escapes is False)
+        return escapes if with_named is False else with_named
+
+    def _escapes_with_raised(self, state: Structure) -> tuple[bool | None, Structure]:
+        """Whether more ordered and fresh values help, and the state with those that were tried."""
+        tried = state
         first = {d.sort: len(state.carriers[d.sort]) for d in self.model.sorts}
         drawn = [value.sort for value in self._in_use]
         for rounds in _ROUNDS:
             more = with_more_sets(self.model, with_more_values(self.model, state, rounds, drawn))
             if more is None:
-                return None
+                break
             more = with_orders(self.model, more)
             try:
                 escapes = self._escapes(more, first, self.other_picks[True])
@@ -325,10 +365,11 @@ class _Reachability(Survey):
                     escapes = self._escapes(more, first, self.other_picks[False])
                     escapes = None if escapes else escapes
             except _TooMany:
-                return None
+                break
             if escapes is not None:
-                return escapes
-        return None
+                return escapes, more
+            tried, self._is_suspect = more, rounds >= _SUSPECT
+        return None, tried
 
     def _escapes(
         self, start: Structure, first: Mapping[Sort, int], excluded: Mapping[str, Term]
@@ -338,34 +379,43 @@ class _Reachability(Survey):
         `first`: the place of the first value of an ordered sort that was added to those of the
         instance. `excluded`: by action, the steps that do not count.
         """
-        machine_ = machine(self.model)
         keys = Keys(self.model)
         seen = {(keys(start), NOTHING)}
         reached = [(start, NOTHING)]
         lacks_values = False
         for state, used in reached:
-            self.deadline.check(EXPANSION)
-            self._effort -= 1
             if self.certainly(state) is True:
                 return True
             lacks_values = lacks_values or not (
                 self.spare.suffice(used, state, first) and self._can_draw(state)
             )
-            for action in self.helping:
-                for arguments in machine_.enabled(action, state, {}):
-                    other = evaluate(excluded[action.name], state, arguments)
-                    if other or self.priority.take(state, action, arguments):
-                        continue
-                    row = tuple(arguments[parameter] for parameter in action.parameters)
-                    after, changes = machine_.updates(action).apply(state, row)
-                    now = self.spare.after(used, arguments, changes)
-                    if (keys(after), now) in seen:
-                        continue
-                    if len(reached) >= _FURTHER:
-                        raise _TooMany
-                    seen.add((keys(after), now))
-                    reached.append((after, now))
+            for arguments, after, changes in self._taken(state, self.helping, excluded):
+                now = self.spare.after(used, arguments, changes)
+                if (keys(after), now) in seen:
+                    continue
+                if len(reached) >= _FURTHER:
+                    raise _TooMany
+                seen.add((keys(after), now))
+                reached.append((after, now))
         return None if lacks_values else False
+
+    def _taken(
+        self, state: Structure, actions: Iterable[Action], excluded: Mapping[str, Term]
+    ) -> Iterator[tuple[Mapping[Var, Value], Structure, Mapping[Symbol, Change]]]:
+        """Yield the arguments of each step that counts, the state after it, and its changes."""
+        self.deadline.check(EXPANSION)
+        self._effort -= 1
+        machine_ = machine(self.model)
+        for action in actions:
+            for arguments in machine_.enabled(action, state, {}):
+                other = evaluate(excluded[action.name], state, arguments)
+                if not (other or self.priority.take(state, action, arguments)):
+                    row = tuple(arguments[parameter] for parameter in action.parameters)
+                    yield arguments, *machine_.updates(action).apply(state, row)
+
+    def _successors(self, state: Structure) -> Iterator[Structure]:
+        steps = self._taken(state, self.contributing, self.other_picks[True])
+        return (after for _, after, changes in steps if changes)
 
     def _can_draw(self, state: Structure) -> bool:
         """Whether a state has unused values for any step. More of them would change nothing."""
@@ -399,7 +449,13 @@ class _Reachability(Survey):
     @cached_property
     def certainly(self) -> Unbounded:
         """The formula, to be evaluated in any state."""
-        return Unbounded(self.model, self.possibility.formula)
+        return Unbounded(self.model, self.possibility.formula, more_opaque=False)
+
+    @cached_property
+    def named(self) -> NamedValues:
+        """The opaque values that callers can name on the paths to the formula."""
+        rivals = (rival for one in self.contributing for rival in self.priority.earlier[one.name])
+        return NamedValues(self.model, [*self.contributing, *rivals], self.possibility.formula)
 
     @cached_property
     def priority(self) -> HandlerPriority:

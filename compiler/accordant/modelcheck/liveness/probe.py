@@ -47,7 +47,7 @@ from accordant.modelcheck.novelty.instances import Instance, initial_states
 from accordant.modelcheck.novelty.stalls import Candidate, Stalls
 from accordant.modelcheck.novelty.stepper import Point
 from accordant.native.build import NoCompiler, TooLarge
-from accordant.verdict import DeepBound, Reachable
+from accordant.verdict import DeepBound, Reachable, Unknown
 
 _WORK: Final = 5.0
 """The work of the search and of its false candidates, without compiling."""
@@ -74,7 +74,7 @@ class Probe:
 
     Once it has ended, either `bound` says how far it has looked, or `obstacle` why it could not.
     `needs`: the sizes beyond the spec's thresholds, if the usual instance may be too small.
-    `was_due`: whether it has seen a state in which the claim could fail.
+    `was_due`: whether it has seen a state in which the claim could fail. `doubt`: see `Survey`.
     """
 
     def __init__(
@@ -89,6 +89,7 @@ class Probe:
         self.needs = needs
         self.has_ended = self.was_due = False
         self.bound: DeepBound | None = None
+        self.doubt: Unknown | None = None
         self.obstacle = ""
 
     def run(self, survey: Survey) -> Reachable | None:
@@ -97,9 +98,11 @@ class Probe:
             return None
         found, self.obstacle = None, _FAILED
         with heuristic("the search from deep states"):
-            search = _Search(self._model, self._claim, survey.forked(), self.seed)
+            own = survey.forked()
+            search = _Search(self._model, self._claim, own, self.seed)
             found = search.counterexample(self.needs)
-            self.bound, self.was_due = joined(search.bounds), search.was_due
+            self.doubt = own.doubt
+            self.bound, self.was_due = joined(search.bounds[::-1]), search.was_due
             self.obstacle = search.obstacle or ("" if self.bound else _NO_INSTANCE)
         self.has_ended = found is None  # another graph may have to find it again
         return found
@@ -133,12 +136,14 @@ class _Search:
         for ranks in _STABLE_RANKS if goal.stable else _RANKS:
             if not (shown := self._plan(needs, ranks)):
                 break
-            working_on(f"deep states with {shown[0].describe(survey.model)}")
+            working_on(f"deep states with {shown[-1].describe(survey.model)}")
             seed = self._rng.getrandbits(32)
             stalls = Stalls(model, goal, is_fair, [*self._graphs], seed, goal is not claim)
             for candidate in self._candidates(stalls, _WORK * len(shown)):
                 if found := self._with_times(candidate) or self._in_graph(candidate):
                     return found
+                if survey.doubt is not None:  # the claim cannot pass any more
+                    return None
             survey.deadline.check()  # a limit may have cut the search short
             self.was_due |= stalls.was_due
             if (bound := stalls.bound) is not None:
@@ -159,7 +164,7 @@ class _Search:
                 return
 
     def _plan(self, needs: Mapping[str, int], ranks: int) -> list[Scope]:
-        """Choose the instances. Return the usual one, and that beyond the thresholds, if new.
+        """Choose the instances. Return that beyond the thresholds and the usual one, if new.
 
         A third has two of what loops and quorums range over, since steps interact more often there.
         """
@@ -171,7 +176,7 @@ class _Search:
         more = {name: size for name, size in free.items() if size > sizes.get(name, 0)}
         beyond = self._add(_scopes(survey, more, ranks)) if more else None
         self._add(map(survey.adjusted, paired_scopes(survey.model, survey.sizes, ranks)))
-        return [usual, *filter(None, [beyond])]
+        return [*filter(None, [beyond]), usual]
 
     def _add(self, scopes: Iterable[Scope]) -> Scope | None:
         """Add the first of some instances whose states a graph can store, unless it is known."""

@@ -10,6 +10,7 @@ from accordant.deadline import spend
 from accordant.finite.structure import Structure
 from accordant.finite.unbounded import with_further_value
 from accordant.model.clocks import NANOSECONDS
+from accordant.model.system import Model
 from accordant.model.term import INT
 from accordant.modelcheck.novelty.stepper import Point, Stepper
 from accordant.modelcheck.replay import ReplayError, is_broken, replay, violations
@@ -21,7 +22,7 @@ def is_certain(stepper: Stepper, point: Point) -> bool:
     """Whether the violation at a point does not depend on where the instance's values end."""
     assert point.broken is not None
     points = [point] if point.before is None else [point.before, point]
-    trace = Trace(tuple(one.state for one in points), tuple(map(_step, points[1:])))
+    trace = Trace(tuple(one.state for one in points), tuple(map(step_to, points[1:])))
     return is_broken(stepper.model, point.broken, trace)
 
 
@@ -77,22 +78,26 @@ def _rounder(stepper: Stepper, path: Sequence[Point], number: int) -> Iterator[l
 
 
 def execution(stepper: Stepper, start: Structure, last: Point) -> Trace:
-    """Return the model's execution from `start` to a violation. Raises `ReplayError`.
+    """Return the model's execution from `start` to a violation. Raises `ReplayError`."""
+    trace = replayed(stepper.model, start, last)
+    if trace is None or last.broken not in violations(stepper.model, trace):
+        raise ReplayError("an execution to a violating state does not replay")
+    return trace
 
-    Its links have as much capacity as it needs.
-    """
-    model, steps = stepper.model, [_step(point) for point in last.path()]
+
+def replayed(model: Model, start: Structure, last: Point) -> Trace | None:
+    """Return the model's execution to a point, with as much capacity on links as it needs."""
+    steps = [step_to(point) for point in last.path()]
     while (trace := replay(model, start, steps)) is None and model.positions is not None:
         if (size := len(start.carriers[model.positions])) > last.position:
             break
         for _ in range(size):
             start = with_further_value(model, start, model.positions)
-    if trace is None or last.broken not in violations(model, trace):
-        raise ReplayError("an execution to a violating state does not replay")
     return trace
 
 
-def _step(point: Point) -> Step:
+def step_to(point: Point) -> Step:
+    """Return the step of the model that has led to a point."""
     assert point.move is not None
     action = point.move.origin
     return Step(action, dict(zip(action.parameters, point.values, strict=True)))

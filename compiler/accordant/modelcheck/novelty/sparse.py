@@ -6,7 +6,7 @@ on each link is the same as with the least free position, so the executions are 
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 
 from msgspec.structs import replace
 
@@ -15,7 +15,7 @@ from accordant.finite.domains.order import Order
 from accordant.finite.structure import Structure
 from accordant.model.formulas.pending import POSITIONS
 from accordant.model.slicing import relevant
-from accordant.model.system import Action, Model, TimedOut
+from accordant.model.system import Action, Elements, Model, TimedOut
 from accordant.model.term import Symbol, symbols_of
 from accordant.modelcheck.instances.scope import drawn_sorts
 from accordant.modelcheck.untimed import claims, with_arming
@@ -24,11 +24,14 @@ CAPACITY = 2048
 """The positions that one execution may use on all links together."""
 
 
-def sparse_actions(model: Model, read: Iterable[Symbol]) -> list[tuple[Action, Action, bool]]:
+def sparse_actions(
+    model: Model, read: Iterable[Symbol], observed: Collection[str] = ()
+) -> list[tuple[Action, Action, bool]]:
     """Return each action, its form in the search, and whether that fires unarmed timers.
 
     Without clocks a timer may fire at any time, so its handlers are there twice. No action writes a
-    symbol that is irrelevant to the claims, the guards, the outputs and those that are `read`.
+    symbol that is irrelevant to the claims, the guards, the outputs and those that are `read`. Only
+    the fields of `observed` outputs count.
     """
     forms: list[tuple[Action, Action, bool]] = []
     for action in model.actions:
@@ -42,7 +45,14 @@ def sparse_actions(model: Model, read: Iterable[Symbol]) -> list[tuple[Action, A
     asked = {*read, *(symbol for claim in claims(model) for symbol in symbols_of(claim))}
     for action in model.actions:
         tests = action.unfolded(*(one.condition for one in action.effects if one.kind == "output"))
-        asked.update(*map(symbols_of, tests))
+        fields = (
+            term
+            for one in action.effects
+            if one.kind == "output" and one.name in observed
+            for field in one.fields
+            for term in ((field.formula,) if isinstance(field, Elements) else field)
+        )
+        asked.update(*map(symbols_of, (*tests, *action.unfolded(*fields))))
     kept = relevant(replace(model, actions=tuple(own for _, own, _ in forms)), asked)
     return [
         (action, replace(own, updates=tuple(u for u in own.updates if u.symbol in kept)), unarmed)

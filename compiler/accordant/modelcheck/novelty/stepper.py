@@ -96,15 +96,22 @@ class Stepper:
     the variables that say where tasks wait.
     """
 
-    def __init__(self, model: Model, rng: Random, priority: HandlerPriority | None = None) -> None:
-        self.model, self._rng = model, rng
+    def __init__(
+        self,
+        model: Model,
+        rng: Random,
+        priority: HandlerPriority | None = None,
+        observed: Collection[str] = (),
+    ) -> None:
+        """`observed`: outputs whose fields matter, and whose steps count even without a change."""
+        self.model, self._rng, self._observed = model, rng, frozenset(observed)
         self._priority = priority or HandlerPriority(model)
         self._contested = {
             a.name for a in model.actions if self._priority.earlier[a.name] and not a.skips
         }
         rivals = (one for name in self._contested for one in self._priority.earlier[name])
         read = (s for one in rivals for term in one.unfolded(one.guard) for s in symbols_of(term))
-        moves = [Move(model, *form) for form in sparse_actions(model, read)]
+        moves = [Move(model, *form) for form in sparse_actions(model, read, observed)]
         self.data = data_symbols(model, (move.action for move in moves))
         self.consumed = {*drawn_sorts(model), model.call_sort}
         self.moves = [move for move in moves if move.kind is not Kind.DELIVERY]
@@ -333,7 +340,7 @@ class Stepper:
                 if not holds.function(state, *values):
                     broken = broken or name
         changes = move.updates.changes(state, values, self._resent)
-        if not changes and broken is None:
+        if not changes and broken is None and move.outputs.isdisjoint(self._observed):
             return None
         for symbol in self._growing.intersection(changes) if broken is None else ():
             if any(map(is_huge, (*changes[symbol].gained, *changes[symbol].put.items()))):

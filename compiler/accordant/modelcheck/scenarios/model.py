@@ -103,7 +103,7 @@ class ScenarioModel:
         self._preset = (*scenario.nodes, *known_from_the_start(base, scenario))
         self._places = range(len(self.lines) + 1)
         self._free = tuple(v for v in names if v in free_variables(formula))
-        self._expected = Unbounded(base, formula, self._free)
+        self._expected = Unbounded(base, formula, self._free, more_opaque=False)
         self._keys = Keys(base)
         self.given, self.open = dict(self._given()), tuple(self._open())
         self.deciding = tuple(one for one in self.open if one.changed & symbols_of(formula))

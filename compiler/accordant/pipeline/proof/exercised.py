@@ -108,7 +108,8 @@ def exercised(
     if is_late:
         cautions.append(f"{LATE} in the search for the handlers that have not run")
     skipped = [code.branches[name] for name in unrun if name in code.branches]
-    warnings = [branch_warning(skipped, code.branches.values())] if skipped else []
+    every = code.branches.values()
+    warnings = [branch_warning(skipped, every, verdict.may_miss_branches)] if skipped else []
     verdict = replace(verdict, cautions=(*cautions, *unprobed, *warnings))
     if given or not cautions:
         return verdict
@@ -244,4 +245,5 @@ def _joined(first: Possible, second: Possible) -> Possible:
         budget=budget,
         bounded=tuple(dict.fromkeys((*first.bounded, *second.bounded))),
         ran=tuple(sorted({*first.ran, *second.ran})),
+        may_miss_branches=first.may_miss_branches or second.may_miss_branches,
     )

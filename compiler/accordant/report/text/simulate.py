@@ -135,6 +135,7 @@ def _liveness(run: Simulation | Replay | ModelBasedTest) -> Iterator[str]:
         yield from (f"            {line}" for line in recovery(claim))
     if run.liveness and run.status == "no violation":
         yield "            a stable network hides livelocks in which timers always fire together"
+        yield "            it assumes that requests and timers wait until nothing is in flight"
     yield from (f"  note      {text}" for text in note_texts(run.on_demand))
 
 

@@ -34,6 +34,7 @@ from accordant.report.text.failure import (
 )
 from accordant.report.text.instances import (
     MONOTONE,
+    deep_text,
     duration,
     execution_lines,
     left_out,
@@ -311,7 +312,7 @@ def _model_checked(document: Verification, one: ModelChecked, details: bool) -> 
             words = f"holds in these instances{one.within}; not a proof for every number of nodes"
         remarks = [*_instances(one, details)]
         if one.deep is not None:
-            remarks.append(f"no counterexample from deep states with {one.deep.sizes[-1]}")
+            remarks.append(f"no counterexample from deep states: {deep_text(one.deep)}")
         if one.proof is not None and one.proof.failure is None:
             count = plural(one.proof.obligations, "obligation")
             words = f"proved ({count})" if details else "proved"

@@ -105,6 +105,10 @@ class HastyRun(StableRun):
             return 2 * self._longest + 1
         return min((left[key] for key in left.keys() - self._fired), default=0)
 
+    def _fairness(self, schedule: Schedule) -> Fairness:
+        """The solver confirms only tails without calls of public operations."""
+        return replace(super()._fairness(schedule), is_called=False)
+
     def _next(self) -> Entry | None:
         self.goals.closed = not self.claim.always
         return self.next_in(self.phase)

@@ -42,6 +42,9 @@ _SETTLED: Final = 20
 _CLOSING: Final = (3, 300)
 """Premises count until nothing is new for so many rounds, or the phase has so many steps."""
 
+_CALLED: Final = 0.5
+"""The share of the phases in which other code keeps calling public operations."""
+
 Ending: TypeAlias = Literal["met", "halted", "cycling", "undecided"]
 """How a phase ends. A run is stuck if it has `halted` or is `cycling` with an open goal."""
 
@@ -183,7 +186,8 @@ class StableRun:
         model = self.monitor.model
         roles = model.recovering if model.lacks_recovery(self.claim) else ()
         down = [node for node, role in members if role in roles]
-        return Fairness(idle(free), idle(timers), self.claim.fair, idle(down))
+        is_called = Random(f"{seed}:public").random() < _CALLED
+        return Fairness(idle(free), idle(timers), self.claim.fair, idle(down), is_called)
 
     def _permits(self, step: Handled) -> bool:
         possible = not isinstance(step, Request) or self._possible(step.request)

@@ -149,6 +149,10 @@ def _absent(run: StableRun) -> Iterator[str]:
         yield f"{_listed(silent)} need not take a step"
     if run.fairness.muted:
         yield f"{_listed(f'`{name}`' for name in run.fairness.muted)} need not fire"
+    public = Calls(run.module).public
+    requests = (type(one.step.request) for one in run.records if isinstance(one.step, Request))
+    if called := {f"`{public[r].service}.{public[r].operation}`" for r in requests if r in public}:
+        yield f"other code keeps calling {_listed(sorted(called))}"
     if run.waiting:
         yield "an event waits for an `assume` that stays false"
 

@@ -7,6 +7,10 @@ steps for ever are retired all the same. The verdict is also unknown if that giv
 not confirmed, or if they still pile up. Otherwise it names a bound: on the values that are in use
 at a time if the graph was complete, and else on all values.
 
+If new values make an integer or a list leave its range, the graph is not complete. A bound on all
+values would then stop the calls that bring them. So if those are calls of public operations, which
+never have to stop, the verdict is unknown.
+
 Each family first gets an instance in which it alone has room for new values. A cycle may need more:
 each new job may come with a new key, or from a second tenant, or variables may hold on to some old
 ones. So a *roomy* instance follows, with spare values of all families at once. An instance that is
@@ -24,7 +28,9 @@ from dataclasses import dataclass, field, replace
 from typing import Final, Protocol
 
 from accordant.deadline import Deadline, working_on
+from accordant.finite.domains.collections import sorts_inside
 from accordant.finite.structure import Row, Structure, Value
+from accordant.finite.unbounded import needed_sorts
 from accordant.model.sorts import OpaqueSort
 from accordant.model.system import Crashed, Eventuality, Model, Requested, Ticked
 from accordant.model.term import (
@@ -43,6 +49,7 @@ from accordant.model.term import (
 )
 from accordant.modelcheck.instances.scope import REQUESTS, Scope, size_option
 from accordant.modelcheck.liveness import left_out
+from accordant.modelcheck.liveness.budget import counted_requests
 from accordant.modelcheck.liveness.fair_cycles import fair_part
 from accordant.modelcheck.liveness.fairness import Labelled
 from accordant.modelcheck.liveness.labelled import Instance
@@ -165,6 +172,7 @@ def search(
     if doubtful := [one for one in passes if one.doubtful]:
         findings.doubtful = True
         findings.reductions.append(doubtful[0].omission())
+    findings.reductions += (one.overflow() for one in passes if one.is_cut and one.is_public)
     for sort in dict.fromkeys(family.sort for cluster in clusters for family in cluster.targets):
         if sort != INT:  # `left_out.ranges` has the bound on integers
             findings.searched.add(sort.name)
@@ -241,7 +249,7 @@ class _Cluster:
         model = network.model
         counted = list[str]()
         if REQUESTS in network.sizes:
-            counted = [one.name for one in model.requests if one.name not in claim.fair]
+            counted = counted_requests(model, claim)
         else:  # a budget that the user has not asked for must not hide starvation
             sizes = tuple(pair for pair in self.smallest.sizes if pair[0] != REQUESTS)
             self.smallest = replace(self.smallest, sizes=sizes)
@@ -296,7 +304,7 @@ class _Pass:
 
     The other families get renewals too where they happen to have spare values. `complete`: whether
     all executions that fit were searched, and the claim could have failed in them. `can_grow`:
-    whether a larger instance is likely to fit.
+    whether a larger instance is likely to fit. `is_cut`: whether a step has left a range.
     """
 
     def __init__(
@@ -320,6 +328,7 @@ class _Pass:
         self.complete = False
         self.doubtful = False
         self.can_grow = False
+        self.is_cut = False
         self._skipped = frozenset[int]()
 
     def repeats(self, other: _Pass) -> bool:
@@ -361,12 +370,13 @@ class _Pass:
                 if found := self._search(instance, left):
                     return found
                 is_too_large = not instance.space.complete
+                self.is_cut = self.is_cut or bool(instance.cut_states())
             except TooLarge:
                 is_too_large = True
             if is_too_large:
                 self.complete = False
                 return None if self.doubtful else self._search_without_faults(instance, limit)
-            self.complete = self.complete and not instance.cut_states()
+            self.complete = self.complete and not self.is_cut
             tested = tested or self._is_tested(instance)
             left -= len(instance.space.marks)
             if left <= 0:
@@ -601,6 +611,25 @@ class _Pass:
                     return row, cycle
         return None
 
+    @property
+    def is_public(self) -> bool:
+        """Whether calls of public operations name or use up values of a target, but integers."""
+        model = self._network.model
+        sorts = {family.sort for family in self.targets} - {INT}
+        return any(
+            sorts & sorts_inside(model, *needed_sorts(model, a), *(v.sort for v in a.parameters))
+            for a in model.actions
+            if model.is_public_call(a)
+        )
+
+    def overflow(self) -> Omission:
+        """Return what the verdict says if public operations lead out of a range."""
+        return Omission(
+            f"with {self.scope.describe(self._network.model)}, endless calls of public operations "
+            "make an integer or a list grow beyond its range; prove the claim",
+            cause=Cause.FEW_VALUES,
+        )
+
     def omission(self) -> Omission:
         """Return what the verdict says of a doubtful cycle."""
         network, model = self._network, self._network.model
@@ -610,8 +639,7 @@ class _Pass:
             f"with {self.scope.describe(model)}, ever new {values} may postpone the goal for ever, "
             "but no such execution could be confirmed; serve old values first, or prove the claim"
         )
-        requests = (a.trigger for a in model.actions if isinstance(a.trigger, Requested))
-        if REQUESTS in network.sizes or all(one.request in self._claim.fair for one in requests):
+        if REQUESTS in network.sizes or not counted_requests(model, self._claim):
             return Omission(reason, cause=Cause.UNCONFIRMED)
         return Omission(
             reason,

@@ -15,6 +15,8 @@ the last unknown outcome of a call that was not delayed. So the second phase nei
 nor lets them land, and only a call that is delayed already is unknown. A call to a service that has
 halted is not in flight: it is unknown after any time, like a fair request.
 
+Requests and timers wait until nothing is in flight. The call of a public operation does not.
+
 The first phase uses only the `early` values of ordered types. Its histories merely enable
 deliveries, unless a formula reads them, and are cleared at its end. They are therefore monotone,
 and so is what is left of a `budget` of crashes and duplicates.
@@ -435,6 +437,8 @@ class Phases:
                 may = self._is_owed(action.trigger.sender, action.node)
             elif (step := call_step(model, action)) is not None:
                 may = self._advances(step)
+            elif model.is_public_call(action):
+                may = TRUE
             elif isinstance(action.trigger, Ticked):
                 may = conjunction((quiet, after(action.updates, self._punctual())))
             else:

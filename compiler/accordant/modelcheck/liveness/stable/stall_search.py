@@ -7,6 +7,8 @@ A *node* is a narrowed state (see `gaps`) in which a row of the claim is pending
 - a fair cycle of *rounds* that the delays allow (see `zones`). A round leads from one quiet node to
   the next: a timeout or a request, and all the deliveries that follow.
 
+Calls of public operations can come between any two steps. One in a quiet node is like a request.
+
 Any execution can come before the network is stable, so every node is reachable with any times of
 its timers. Only the cycle has to be feasible, and zones are needed only where there is a cycle
 without them.
@@ -48,13 +50,17 @@ class Move(NamedTuple):
 
 
 class Round(NamedTuple):
-    """The `moves` that an `event` causes. `fired` and `kept`: see `zones.after`."""
+    """The `moves` that an `event` causes. `fired` and `kept`: see `zones.after`.
+
+    `is_disturbed`: whether a public operation is called after the first move.
+    """
 
     target: int
     event: int
     fired: int
     kept: tuple[int, ...]
     kind: Kind
+    is_disturbed: bool
     moves: tuple[Move, ...]
 
 
@@ -131,6 +137,11 @@ class Search:
                 assert cells is not None
                 self._timers[1 << cells.bit(places) - labels.first] = event, places, timer
         self._timed = sum(self._timers)
+        model = instance.asked.model
+        public = tuple(f" {one.name}" for one in model.actions if model.is_public_call(one))
+        calls = (event for event in instance.asked.events if event.name.endswith(public))
+        self._public_events = sum(instance.rows_of(event.symbol("can")) for event in calls)
+        self._is_public = [bool(kind.took & self._public_events) for kind in self._kinds]
         self._clocks = cache(lambda can: tuple(bit for bit in self._timers if bit & can))
         self._narrowed_timer = cache(self._timer_after)
         passing, self._tick = (
@@ -205,7 +216,10 @@ class Search:
         """Return a stall in which messages are exchanged for ever."""
         moving, finite = self._fails << 1, self._instance.labels.finite
         found = _Numbering(Graph(self._awaited | self._fails | moving, finite=finite))
-        kinds = [Kind(kind.took | moving, kind.sent & finite) for kind in self._kinds]
+        kinds = [
+            Kind(kind.took if is_public else kind.took | moving, kind.sent & finite)
+            for kind, is_public in zip(self._kinds, self._is_public, strict=True)
+        ]
         for can, moves in zip(self._can, self._moves, strict=True):
             self._deadline.check(NODE)
             edges = []
@@ -251,30 +265,33 @@ class Search:
             event = 0
             armed = tuple(renamed.get(bit, bit) for bit in armed)
         fired = next((n for n, bit in enumerate(armed, 1) if bit & event), 0)
-        waiting: list[tuple[Sequence[Move], tuple[Move, ...], tuple[int, ...], int, int]]
-        waiting, seen = [((first,), (), armed, 0, 0)], set[object]()
-        for moves, path, running, has_taken, has_sent in waiting:
+        waiting: list[tuple[Sequence[Move], tuple[Move, ...], tuple[int, ...], int, int, bool]]
+        waiting, seen = [((first,), (), armed, 0, 0, False)], set[object]()
+        for moves, path, running, has_taken, has_sent, was_disturbed in waiting:
             for move in moves:
-                node, kept = move.target, running
+                node, kept, taken = move.target, running, (*path, move)
+                disturbed = was_disturbed or (bool(path) and self._is_public[move.step[2]])
                 took, sent = watched[move.step[2]]
                 if renamed is None and (ended := (took | sent) & self._timed):
                     kept = tuple(bit * (not bit & ended) for bit in kept)
                 for narrowing in move.narrowings:
                     kept = tuple(bit and self._narrowed_timer(bit, narrowing) for bit in kept)
                 took, sent = took | has_taken | fails[node], sent | has_sent | self._excused(move)
-                if (key := (node, kept, took, sent)) in seen:
+                if (key := (node, kept, took, sent, disturbed)) in seen:
                     continue
                 seen.add(key)
                 if node != _BOUND and self._can[node] & self._is_quiet:
                     later = self._armed(node)
                     numbers = tuple(kept.index(bit) + 1 if bit in kept else 0 for bit in later)
                     sent |= sum(bit for bit in later if bit not in kept)
-                    yield Round(node, event, fired, numbers, Kind(took, sent), (*path, move))
+                    yield Round(node, event, fired, numbers, Kind(took, sent), disturbed, taken)
                     continue
                 if node == _BOUND or self._missing[node]:
-                    yield Round(_BOUND, event, fired, (), Kind(took, sent), (*path, move))
+                    only_public = node != _BOUND and not self._missing[node] & ~self._public_events
+                    kind = Kind(took, sent)
+                    yield Round(_BOUND, event, fired, (), kind, disturbed or only_public, taken)
                 if node != _BOUND:
-                    waiting.append((self._moves[node], (*path, move), kept, took, sent))
+                    waiting.append((self._moves[node], taken, kept, took, sent, disturbed))
 
     @cached_property
     def _watched(self) -> list[tuple[int, int]]:
@@ -297,7 +314,7 @@ class Search:
             self._deadline.check(NODE)
             armed = self._armed(node)
             rounds = (one for move in self._moves[node] for one in self._ends(move, armed))
-            found[node] = list({one[:5]: one for one in reversed(list(rounds))}.values())
+            found[node] = list({one[:-1]: one for one in reversed(list(rounds))}.values())
         return found
 
     @cached_property
@@ -437,14 +454,17 @@ class Search:
         parts = (e for e in instance.asked.events if e == FULL or e.name.startswith(CHOICES))
         required = self._awaited | sum(instance.rows_of(event.symbol("can")) for event in parts)
         allowed = (-1 if optional else required) & ~instance.labels.finite
+        ignored = 0 if optional else self._public_events
         busy, waiting = dict.fromkeys(range(self.roots)), list[tuple[int, Zone]]()
         for node in (order := list(busy)):  # the deliveries before the first quiet node
             if self._can[node] & self._is_quiet:
                 waiting.append((node, zones.anytime(self._delays(node, changed))))
                 continue
-            if self._missing[node] or any(move.target == _BOUND for move in self._moves[node]):
-                return self._missing[node]
-            new = dict.fromkeys(m.target for m in self._moves[node] if m.target not in busy)
+            missing = self._missing[node] & ~ignored
+            moves = [m for m in self._moves[node] if optional or not self._is_public[m.step[2]]]
+            if missing or any(move.target == _BOUND for move in moves):
+                return missing
+            new = dict.fromkeys(move.target for move in moves if move.target not in busy)
             order += new
             busy |= new
         for node, zone in waiting:
@@ -456,10 +476,11 @@ class Search:
             possible = allowed & ~sum(bit for bit, (low, _), row in own if row[0] < low)
             if self._missing[node] & possible:
                 return self._missing[node]
-            for one in (one for one in self._rounds[node] if one.event & possible):
+            rounds = (one for one in self._rounds[node] if optional or not one.is_disturbed)
+            for one in (one for one in rounds if one.event & possible):
                 if one.target == _BOUND:
                     last = one.moves[-1].target
-                    return 0 if last == _BOUND else self._missing[last]
+                    return 0 if last == _BOUND else self._missing[last] & ~ignored
                 low = self._delays(node, changed)[one.fired - 1][0] if one.fired else 0
                 later = zones.after(
                     zone, one.fired, low, one.kept, self._delays(one.target, changed)

@@ -1,0 +1,200 @@
+"""Whether a state of an instance misses the formula of a `possible` for lack of opaque values.
+
+A caller can always name an order that nobody has named before. So the search is repeated from that
+state with one further value, then with two, and so on. If one search reaches the formula, so does
+the spec, since the steps are real ones.
+
+Steps can use up any number of values, so no search may have enough. The *view* of a state shows all
+further values of a type as the same one, and how many rows look alike, as far as a formula can
+count them. The state counts as stuck if the largest search that fits into the limits
+
+- has as many further values as one formula can tell apart, and
+- has no other views than the search with as many fewer values as one step can name.
+
+That detects a cutoff and does not prove one, so the counterexample states the number of values.
+Where a sum counts the values of a type, views count all rows, so that no threshold on the sum can
+lie beyond the search.
+"""
+
+from __future__ import annotations
+
+from collections import Counter, defaultdict
+from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
+from typing import Final, Literal, TypeAlias
+
+from accordant.deadline import spend
+from accordant.finite.domains.collections import sorts_inside
+from accordant.finite.steps.priority import event_inputs
+from accordant.finite.structure import Structure, Value
+from accordant.finite.unbounded import (
+    Unbounded,
+    endless_opaque,
+    with_more_sets,
+    with_more_values,
+)
+from accordant.model.formulas.substitute import bound_variables
+from accordant.model.layout import leaves
+from accordant.model.sorts import SetSort
+from accordant.model.system import Action, Model, Requested
+from accordant.model.term import (
+    BOOL,
+    Join,
+    Quantified,
+    Sort,
+    Sum,
+    Term,
+    children,
+    subterms,
+    symbols_of,
+)
+from accordant.modelcheck.liveness.calls import call_step, is_late
+from accordant.modelcheck.liveness.picks import orders, with_orders
+
+_MOST_VALUES: Final = 12
+"""The most further values of each type."""
+
+_MOST_STEPS: Final = 8_000, 1_500
+"""The steps of one search, and those of one that only confirms a cutoff."""
+
+_ROW: Final = 1.5e-5
+"""The work for each row in which a state differs from the first."""
+
+_Changes: TypeAlias = frozenset[Value]
+_Further: TypeAlias = Mapping[Value, Sort]
+_Steps: TypeAlias = Callable[[Structure], Iterable[Structure]]
+
+
+class NamedValues:
+    """The opaque `sorts` of which some actions or a formula can use values that no state has."""
+
+    def __init__(self, model: Model, actions: Sequence[Action], formula: Term) -> None:
+        self._model = model
+        named = {variable.sort for variable in bound_variables(formula)}
+        terms = [formula]
+        for action in actions:
+            named.update(_given(model, action))
+            contents = (content.formula for content in action.contents)
+            terms += action.unfolded(action.guard, *contents, *(u.value for u in action.updates))
+        sets = (one for one in model.sorts_of(SetSort) if one.sort in named)
+        named.update(*(leaves(one.element) for one in sets))
+        self.sorts = sorted(sorts_inside(model, *named) & endless_opaque(model), key=str)
+        sums = (part for term in terms for part in subterms(term) if isinstance(part, Sum | Join))
+        self._is_counted = any(v.sort in self.sorts for one in sums for v in one.variables)
+        read = {symbol for term in terms for symbol in symbols_of(term)}
+        self._symbols = [one for one in model.symbols if one in read and one.mutable]
+        given = (_given(model, action).count(sort) for sort in self.sorts for action in actions)
+        self._has_picks = any(symbol.arguments[0] in self.sorts for symbol in orders(model))
+        self._named = max((1, *given))
+        self._nested = max((1, *(_depth(term, sort) for sort in self.sorts for term in terms)))
+
+    def escapes(self, state: Structure, goal: Unbounded, steps: _Steps) -> tuple[bool | None, int]:
+        """Return whether further values lead to the goal, or None if that is undecided.
+
+        The number says with how many of them it was certainly missed.
+        """
+        views, is_stuck = list[set[Hashable]](), False
+        for count in range(_MOST_VALUES + 1):
+            if (start := self._start(state, count)) is None:
+                break
+            further = {
+                value: sort
+                for sort in self.sorts
+                for value in start.carriers[sort][len(state.carriers[sort]) :]
+            }
+            reached = self._reached(start, further, goal, steps, _MOST_STEPS[is_stuck])
+            if reached is True:
+                return True, 0
+            if reached is None:
+                break
+            views.append({self._view(changes, further) for changes in reached})
+            is_enough = count >= max(self._named, self._nested)
+            is_stuck = is_enough and views[count] == views[count - self._named]
+        return False if is_stuck else None, max(0, len(views) - 1)
+
+    def _start(self, state: Structure, count: int) -> Structure | None:
+        """Return a state with further values; None if it has too many sets.
+
+        Each of them may use up ordered values, so there are more of these too.
+        """
+        model = self._model
+        more = with_more_sets(model, with_more_values(model, state, count, self.sorts))
+        return None if more is None else with_orders(model, more)
+
+    def _reached(
+        self, start: Structure, further: _Further, goal: Unbounded, steps: _Steps, limit: int
+    ) -> Literal[True] | list[_Changes] | None:
+        """Return True at the goal, and else all states up to symmetry; None beyond the limit."""
+        reached, seen = [start], {frozenset[Value](): frozenset[Value]()}
+        for state in reached:
+            if goal(state):
+                return True
+            for after in steps(state):
+                if (limit := limit - 1) < 0:
+                    return None
+                changes = self._changes(after, start)
+                spend(_ROW * len(changes))
+                key = changes if self._has_picks else _sorted(changes, further)
+                if key not in seen:
+                    seen[key] = changes
+                    reached.append(after)
+        return [*seen.values()]
+
+    def _changes(self, state: Structure, start: Structure) -> _Changes:
+        """Return the rows in which a state differs from the `start`, with their symbols' places."""
+        return frozenset(
+            (number, row)
+            for number, symbol in enumerate(self._symbols)
+            for row in (
+                state.relations[symbol] ^ start.relations[symbol]
+                if symbol.result == BOOL
+                else state.functions[symbol].items() - start.functions[symbol].items()
+            )
+        )
+
+    def _view(self, changes: _Changes, further: _Further) -> Hashable:
+        alike = Counter(_renamed(change, further) for change in changes)
+        most = len(changes) if self._is_counted else self._nested
+        return frozenset((change, min(count, most)) for change, count in alike.items())
+
+
+def _sorted(changes: _Changes, further: _Further) -> _Changes:
+    """Rename the further values in the order of their rows, so that most symmetric states agree.
+
+    Any renaming is sound: the values are alike at the start, and only `pick` can tell them apart.
+    """
+    rows = defaultdict[Value, list[int]](list)
+    for change in changes:
+        for value in _inside(change, further):
+            rows[value].append(hash(_renamed(change, {**further, value: None})))
+    used = sorted(rows, key=lambda value: (sorted(rows[value]), str(value)))
+    names = {value: (further[value], number) for number, value in enumerate(used)}
+    return frozenset(_renamed(change, names) for change in changes)
+
+
+def _given(model: Model, action: Action) -> list[Sort]:
+    """Return the sort of each value that a step gets from outside the protocol, or picks."""
+    is_call = call_step(model, action) is not None or is_late(model, action)
+    is_request = isinstance(action.trigger, Requested) and not is_call
+    chosen = (variable for choice in action.choices for variable in choice.variables)
+    return [one.sort for one in (*(event_inputs(action) if is_request else ()), *chosen)]
+
+
+def _depth(term: Term, sort: Sort) -> int:
+    """Return the most variables of a sort that are bound at one place of a term."""
+    bound = term.variables if isinstance(term, Quantified | Sum | Join) else ()
+    inner = max((_depth(child, sort) for child in children(term)), default=0)
+    return inner + sum(variable.sort == sort for variable in bound)
+
+
+def _renamed(value: Value, names: Mapping[Value, Value]) -> Value:
+    if isinstance(value, tuple):
+        return tuple(_renamed(part, names) for part in value)
+    if isinstance(value, frozenset):
+        return frozenset(_renamed(part, names) for part in value)
+    return names.get(value, value)
+
+
+def _inside(value: Value, further: _Further) -> set[Value]:
+    if isinstance(value, tuple | frozenset):
+        return {one for part in value for one in _inside(part, further)}
+    return {value} if value in further else set()

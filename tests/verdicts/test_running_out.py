@@ -1,0 +1,157 @@
+"""An instance that runs out of values gives no counterexample, and hides none."""
+
+from __future__ import annotations
+
+import accordant
+import pytest
+
+ORDERS = """protocol Orders
+opaque Order
+service Shop:
+    open: set Order
+    shipped: set Order
+    operation place(o: Order):
+        if o not in shipped: open += o
+    operation ship(o: Order):
+        if o in open:
+            open -= o
+            shipped += o
+"""
+
+STAGES = """protocol Stages
+opaque Order
+enum Stage: First, Second, Third
+service Shop:
+    used: set Order
+    stage: Stage = First
+    operation advance(a: Order, b: Order):
+        if a != b and a not in used and b not in used:
+            used += a
+            used += b
+            stage := Second if stage = First else Third
+possible p: Shop.stage = Third
+"""
+
+TOKENS = """protocol Tokens
+opaque Order
+service Shop:
+    used: set Order
+    tokens: set Order
+    operation mint(a: Order, b: Order):
+        if a != b and a not in used and b not in used:
+            used += a
+            used += b
+            tokens += a
+possible p:
+    exists a in Shop.tokens, b in Shop.tokens, c in Shop.tokens: a != b and b != c and a != c
+"""
+
+KINDS = """protocol Kinds
+opaque Order
+service Shop:
+    paid: set Order
+    sent_out: set Order
+    operation enter(o: Order, pays: bool, sends: bool):
+        if o not in paid and o not in sent_out:
+            if pays: paid += o
+            if sends: sent_out += o
+possible p:
+    (exists o in Shop.paid: o in Shop.sent_out)
+    and (exists o in Shop.paid: o not in Shop.sent_out)
+    and (exists o in Shop.sent_out: o not in Shop.paid)
+"""
+
+TICKETS = """protocol Tickets
+opaque Order
+counter Ticket
+service Shop:
+    used: set Order
+    last: Ticket
+    n: int
+    operation take(o: Order):
+        if o not in used:
+            used += o
+            last += 1
+            if n < 6: n += 1
+possible p: Shop.n = 6
+"""
+
+FAIR = """protocol Fair
+opaque Order
+request Place(o: Order)
+request Ship(o: Order)
+role Shop single never crashes:
+    open: set Order
+    shipped: set Order
+    on request Place(o) when o not in shipped: open += o
+    on request Ship(o) when o in open:
+        open -= o
+        shipped += o
+eventually p with fair Place: Shop.open = {} leads to Shop.open != {}
+"""
+
+KNOWN = "const known: set Order\nassume some_known: known != {}\n"
+TAKES = "possible p: Shop.open != {}\n"
+
+TRUE = {
+    "a new order": ORDERS + TAKES,
+    "an assumption about orders": ORDERS + KNOWN + TAKES,
+    "an unused order in the goal": ORDERS + "possible p: exists o: Order: o not in Shop.shipped\n",
+    "a safety claim": ORDERS + "safety p: exists o: Order: o not in Shop.shipped\n",
+    "many orders": ORDERS + "possible p: size(Shop.open) >= 5\n",
+    "two orders for each stage": STAGES,
+    "two orders for each witness": TOKENS,
+    "three kinds of orders": KINDS,
+    "a ticket for each order": TICKETS,
+    "a fair request": FAIR,
+    "a fair request with a set": FAIR.replace("Place(o: Order)", "Place(all: set Order)").replace(
+        "Place(o) when o not in shipped: open += o",
+        "Place(all):\n        for o in all:\n            if o not in shipped: open += o",
+    ),
+}
+
+ROWS = """protocol Rows
+opaque Id
+service S:
+    rows: set Id
+    operation add():
+        let i = fresh Id
+        rows += i
+    operation drop(i: Id):
+        if size(rows) <= 4: rows -= i
+possible p: S.rows = {}
+"""
+
+
+def verified(text, tmp_path, search=2):
+    (path := tmp_path / "spec.accord").write_text(text)
+    return accordant.verify(path, jobs=1, cache=False, search=search)
+
+
+@pytest.mark.parametrize("name", TRUE)
+def test_a_claim_that_needs_another_value_is_not_refuted(name, tmp_path):
+    result = verified(TRUE[name], tmp_path)
+    assert result.status != "refuted", result.text
+
+
+def test_a_new_order_lets_the_claim_hold(tmp_path):
+    assert verified(ORDERS + TAKES, tmp_path).ok
+
+
+@pytest.mark.parametrize("assumed", ["", KNOWN], ids=["plain", "assumed"])
+def test_a_state_that_no_new_order_helps_is_stuck(assumed, tmp_path):
+    result = verified(ORDERS + assumed + "possible p: Shop.shipped = {}\n", tmp_path)
+    assert result.status == "refuted"
+    assert "further values of Order do not help" in result.text
+
+
+def test_a_new_order_without_an_effect_on_the_claim_leaves_its_counterexample(tmp_path):
+    text = FAIR.replace("    shipped: set Order\n", "    shipped: set Order\n    done: bool\n")
+    text = text.replace("Shop.open = {} leads to Shop.open != {}", "true leads to Shop.done")
+    assert verified(text, tmp_path).status == "refuted"
+
+
+def test_a_state_that_is_stuck_only_in_a_large_instance_prevents_a_pass(tmp_path):
+    result = verified(ROWS, tmp_path, search=20)
+    assert not result.ok
+    assert "with 5 Id" in result.text
