@@ -156,3 +156,9 @@ def test_a_bad_limit_is_refused(monkeypatch):
     monkeypatch.setenv(memory.VARIABLE, "2G")
     result = run("verify", "once.accord")
     assert (result.code, "ACCORDANT_MEMORY_MB is `2G`" in result.err) == (2, True)
+
+
+def test_a_model_check_names_the_limit(monkeypatch, greedy):
+    monkeypatch.setattr("accordant.modelcheck.liveness.instances.Survey._verdict", greedy)
+    result = verified(RIGHT + "eventually shines: Room.plugged leads to Room.lit\n")
+    assert (result.status, "out of memory" in result.text) == ("unknown", True)

@@ -113,12 +113,12 @@ def decide(
         verdict = limited(None, survey.verdict)
         if seed is not None and not isinstance(verdict, Reachable):
             verdict = limited(None, partial(survey.searched_deeply, verdict, seed))
-    except OutOfTime:
-        return Unknown(f"{LATE} with {survey.stage}{RAISE_LIMITS}", MORE_TIME, cause=Cause.TIME)
     except MemoryError:
         return Unknown(
             f"out of memory with {survey.stage}; lower --liveness-states", cause=Cause.MEMORY
         )
+    except OutOfTime:
+        return Unknown(f"{LATE} with {survey.stage}{RAISE_LIMITS}", MORE_TIME, cause=Cause.TIME)
     if cache is not None and isinstance(verdict, Possible) and not verdict.unprobed:
         cache.put(key, verdict)
     return _of(model, verdict) if isinstance(verdict, Reachable) else verdict

@@ -315,11 +315,11 @@ class Survey:
         begun = meter().done
         try:
             verdict = limited(None, self._verdict)
-        except OutOfTime:
-            return self._late()
         except MemoryError:
             reason = f"out of memory {self._stage}; lower --liveness-states"
             return Unknown(reason, held=self.held(), cause=Cause.MEMORY)
+        except OutOfTime:
+            return self._late()
         if isinstance(verdict, Possible) and self.branches:
             return self._with_branches(verdict, max(_BRANCH_WORK, meter().done - begun))
         return verdict
