@@ -290,7 +290,7 @@ def test_no_row_is_created_under_a_key_that_the_database_numbers(url):
         sa.Column("stock", sa.Integer),
     )
     table.create(with_sqlalchemy.engine_for(url))
-    with pytest.raises(CallRefused, match=r"the database numbers items\.id"):
+    with pytest.raises(CallRefused, match=r"a key has no row.*the database numbers items\.id"):
         call(unchecked(url, stock=Rows(table)), "add", 1, 1)
 
 

@@ -266,7 +266,8 @@ def _holds(column: Column, wire: Wire, value: Any) -> bool:
 
 def _new_row(table: MappedTable, row_id: RowId, writes: Mapping[Variable, Write]) -> Row:
     if table.no_insert:
-        raise Violation(table.no_insert, table.described(row_id))
+        reason = f"a key has no row, and the call cannot create one: {table.no_insert}"
+        raise Violation(reason, table.described(row_id))
     shares = dict(zip(table.key, row_id, strict=True))
     for variable in table.variables:
         value = writes[variable].value if variable in writes else variable.initial

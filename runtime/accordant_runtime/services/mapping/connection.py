@@ -368,7 +368,8 @@ class MappedTransactions(DatabaseConnection):
         if tables:
             raise ServiceError(
                 f"{self._declaration.name}: the database has no table {tables[0]}. If it was "
-                "dropped, restore it with its rows; otherwise make and run your migrations"
+                "dropped, restore it with its rows; otherwise make and run your migrations. "
+                "They see these tables only if `add_models` is in the module that has your models"
             )
 
     def _prepare(self) -> None:

@@ -163,7 +163,7 @@ def _record_audit(
     declaration = reading.provisional
     own = table_name(declaration)
     if not is_created and (migrated_tables(tables) or not is_waived(tables, "models")):
-        raise ServiceError(f"there is no table {own}; call `add_models`, and migrate")
+        raise ServiceError(f"there is no table {own}; call `add_models`, migrate, and audit again")
     url = _url(tables, library)
     with refusing(declaration.name):
         initial = usage_of(declaration).initial
