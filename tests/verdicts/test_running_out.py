@@ -99,6 +99,7 @@ TRUE = {
     "an unused order in the goal": ORDERS + "possible p: exists o: Order: o not in Shop.shipped\n",
     "a safety claim": ORDERS + "safety p: exists o: Order: o not in Shop.shipped\n",
     "many orders": ORDERS + "possible p: size(Shop.open) >= 5\n",
+    "more orders than are tried": ORDERS + "possible p: size(Shop.open) >= 40\n",
     "two orders for each stage": STAGES,
     "two orders for each witness": TOKENS,
     "three kinds of orders": KINDS,

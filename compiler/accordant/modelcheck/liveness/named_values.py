@@ -12,8 +12,8 @@ count them. The state counts as stuck if the largest search that fits into the l
 - has no other views than the search with as many fewer values as one step can name.
 
 That detects a cutoff and does not prove one, so the counterexample states the number of values.
-Where a sum counts the values of a type, views count all rows, so that no threshold on the sum can
-lie beyond the search.
+Where a sum counts the values of a type, views count rows beyond each number that the sum may be
+compared with: the literals, the integers of the state, and the number of its own values.
 """
 
 from __future__ import annotations
@@ -39,6 +39,7 @@ from accordant.model.system import Action, Model, Requested
 from accordant.model.term import (
     BOOL,
     Join,
+    Number,
     Quantified,
     Sort,
     Sum,
@@ -49,6 +50,7 @@ from accordant.model.term import (
 )
 from accordant.modelcheck.liveness.calls import call_step, is_late
 from accordant.modelcheck.liveness.picks import orders, with_orders
+from accordant.modelcheck.novelty.values import holding_integers, stored_integers
 
 _MOST_VALUES: Final = 12
 """The most further values of each type."""
@@ -80,7 +82,10 @@ class NamedValues:
         self.sorts = sorted(sorts_inside(model, *named) & endless_opaque(model), key=str)
         sums = (part for term in terms for part in subterms(term) if isinstance(part, Sum | Join))
         self._is_counted = any(v.sort in self.sorts for one in sums for v in one.variables)
+        numbers = {part for term in terms for part in subterms(term) if isinstance(part, Number)}
+        self._literals = sum(abs(number.value) for number in numbers)
         read = {symbol for term in terms for symbol in symbols_of(term)}
+        self._integers = holding_integers(model, read)
         self._symbols = [one for one in model.symbols if one in read and one.mutable]
         given = (_given(model, action).count(sort) for sort in self.sorts for action in actions)
         self._has_picks = any(symbol.arguments[0] in self.sorts for symbol in orders(model))
@@ -92,7 +97,7 @@ class NamedValues:
 
         The number says with how many of them it was certainly missed.
         """
-        views, is_stuck = list[set[Hashable]](), False
+        views, is_stuck, most = list[set[Hashable]](), False, self._countable(state)
         for count in range(_MOST_VALUES + 1):
             if (start := self._start(state, count)) is None:
                 break
@@ -106,10 +111,18 @@ class NamedValues:
                 return True, 0
             if reached is None:
                 break
-            views.append({self._view(changes, further) for changes in reached})
+            views.append({_view(changes, further, most) for changes in reached})
             is_enough = count >= max(self._named, self._nested)
             is_stuck = is_enough and views[count] == views[count - self._named]
         return False if is_stuck else None, max(0, len(views) - 1)
+
+    def _countable(self, state: Structure) -> int:
+        """Return how many alike rows a formula can count."""
+        if not self._is_counted:
+            return self._nested
+        stored = map(abs, stored_integers(state, self._integers))
+        own = (len(state.carriers[sort]) for sort in self.sorts)
+        return 1 + max((self._nested, self._literals, *stored, *own))
 
     def _start(self, state: Structure, count: int) -> Structure | None:
         """Return a state with further values; None if it has too many sets.
@@ -151,10 +164,10 @@ class NamedValues:
             )
         )
 
-    def _view(self, changes: _Changes, further: _Further) -> Hashable:
-        alike = Counter(_renamed(change, further) for change in changes)
-        most = len(changes) if self._is_counted else self._nested
-        return frozenset((change, min(count, most)) for change, count in alike.items())
+
+def _view(changes: _Changes, further: _Further, most: int) -> Hashable:
+    alike = Counter(_renamed(change, further) for change in changes)
+    return frozenset((change, min(count, most)) for change, count in alike.items())
 
 
 def _sorted(changes: _Changes, further: _Further) -> _Changes:
