@@ -9,13 +9,17 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from importlib import import_module
 from typing import Any, Final
 
+from accordant_runtime.services.connection import ServiceError
+from accordant_runtime.services.mapping.sqlalchemy_cascades import Write, caused
 from accordant_runtime.services.mapping.sqlalchemy_tables import table_of
-from accordant_runtime.services.mapping.write_guard import Guard, check_update
+from accordant_runtime.services.mapping.write_guard import Guard
 
 _sql: Final[Any] = import_module("sqlalchemy")
 _session: Final[Any] = import_module("sqlalchemy.orm").Session
 _GUARDS: Final = "_accordant_guards"
 """The attribute of a table that has its guards. Its `info` would be copied into migrations."""
+_GUARDED: Final = "_accordant_guarded"
+"""The attribute of a `MetaData` that has those tables."""
 
 
 def column_names(model: Any, given: Collection[object]) -> list[str]:
@@ -30,25 +34,53 @@ def column_names(model: Any, given: Collection[object]) -> list[str]:
 
 def add(model: Any, guard: Guard) -> None:
     """Guard a model's table."""
-    vars(table_of(model)).setdefault(_GUARDS, {})[guard.service, guard.variable] = guard
+    table = table_of(model)
+    vars(table).setdefault(_GUARDS, {})[guard.service, guard.variable] = guard
+    vars(table.metadata).setdefault(_GUARDED, set()).add(table)
 
 
 def _guards_of(table: Any) -> Collection[Guard]:
     return [guard for guard in getattr(table, _GUARDS, {}).values() if guard.is_on]
 
 
-def _check(_connection: Any, statement: Any, many: Any, one: Any, _options: Any) -> None:
+def _check(connection: Any, statement: Any, many: Any, one: Any, _options: Any) -> None:
     if not getattr(statement, "is_dml", False):
         return
     statement = getattr(statement, "element", statement)  # of `from_statement`
-    table = getattr(statement.table, "element", statement.table)._deannotate()  # also of an alias
-    if not (guards := _guards_of(table)):
+    # A bulk update of a subclass names its table, and is sent for each table that it inherits.
+    table = statement._annotations.get("_emit_update_table", statement.table)
+    table = getattr(table, "element", table)._deannotate()  # also of an alias
+    if not (guarded := getattr(getattr(table, "metadata", None), _GUARDED, None)):
         return
-    for guard in guards if statement.is_delete else ():
-        if guard.forbids("delete"):
-            raise guard.delete_error(table.name)
     keys = {getattr(key, "key", key) for key in _assigned(statement, table, [*many, one])}
-    check_update(guards, table.name, [col.name for col in table.columns if col.key in keys])
+    columns = None if statement.is_delete else [c.name for c in table.columns if c.key in keys]
+    if error := _refusal(table, columns):
+        raise error
+    if columns == []:
+        return
+    where = getattr(statement, "whereclause", None)
+    write = Write(columns, _sql.true() if where is None else where)
+    for other in guarded:
+        for effect in caused(other, table, write):
+            if error := _refusal(other, effect.columns):
+                # The lock keeps a call from adding a row that refers to these meanwhile.
+                lock = _sql.select(1).select_from(table).where(write.condition)
+                query = _sql.select(1).select_from(other).where(effect.condition).limit(1)
+                for values in many or [one]:
+                    connection.execute(lock.with_for_update(of=table), values).close()
+                    if connection.scalar(query, values):
+                        raise error
+
+
+def _refusal(table: Any, columns: Collection[str] | None) -> ServiceError | None:
+    """Return the error for setting some columns of a row, or else for deleting it."""
+    for guard in _guards_of(table):
+        if columns is None and guard.forbids("delete"):
+            return guard.delete_error(table.name)
+        for column in columns or ():
+            if column in guard.columns and guard.forbids("update"):
+                return guard.update_error(table.name, column)
+    return None
 
 
 def _assigned(statement: Any, table: Any, rows: Sequence[Mapping[str, Any]]) -> Iterator[Any]:
