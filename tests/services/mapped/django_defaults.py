@@ -33,6 +33,9 @@ class Seat(models.Model):
     taken = models.BooleanField(default=False)
     hall = models.ForeignKey(Hall, models.CASCADE, null=True, blank=True)
 
+class Box(Seat):
+    pass
+
 class Ticket(models.Model):
     name = models.CharField(max_length=40, unique=True)
     seat = models.CharField(max_length=40)
@@ -44,6 +47,11 @@ class SoftTicket(Ticket):
 
     def delete(self):
         pass
+
+class Voucher(models.Model):
+    name = models.CharField(max_length=40, unique=True)
+    seat = models.CharField(max_length=40)
+    guest = models.JSONField()
 
 class Guest(models.Model):
     name = models.CharField(max_length=40, unique=True)
@@ -94,7 +102,7 @@ def main(url, folder):
     shop = set_up(url, folder)
     module = service_in(module_file("theatre")).module
     store = operations(module.StoreOperations, shop.tables)
-    for check in stale_objects, other_writes, forms, restores:
+    for check in stale_objects, origins, other_writes, forms, restores:
         check(shop, store)
         call_command("flush", interactive=False, verbosity=0)
     dumps(shop, store, folder)
@@ -141,6 +149,37 @@ def stale_objects(shop, store):
     assert seats.count() == 3
 
 
+def origins(shop, store):
+    """However an object was made, its `save` neither fails nor undoes a call."""
+    seats = shop.Seat.objects
+    assert store.top_up("p", "ann", 1)
+    for others_may in ["update"], []:
+        mapping(shop, taken={"others_may": others_may})
+        deferred, bulk, child = (f"{name}{len(others_may)}" for name in "abc")
+        seats.create(name=deferred)
+        for seat in (
+            seats.defer("hall").get(name=deferred),
+            *seats.bulk_create([shop.Seat(name=bulk)]),
+            shop.Box.objects.get(pk=shop.Box.objects.create(name=child).pk).seat_ptr,
+        ):
+            assert store.book(seat.name, seat.name, "ann")
+            seat.label = "window"
+            seat.save()
+    assert [*seats.values_list("label", "taken")] == [("window", True)] * 6
+    with refused():
+        seat.save(update_fields=["taken"])
+
+    mapping(shop, tickets={"model": shop.Voucher, "others_may": ["update"]})
+    vouchers = shop.Voucher.objects
+    voucher = vouchers.create(name="v", guest=[1])
+    vouchers.update(guest=[2])
+    voucher.save()
+    assert vouchers.get().guest == [2]
+    voucher.guest.append(3)
+    voucher.save()
+    assert vouchers.get().guest == [1, 3]
+
+
 def other_writes(shop, store):
     seats = shop.Seat.objects
     empty, hall = shop.Hall.objects.create(), shop.Hall.objects.create()
@@ -148,7 +187,6 @@ def other_writes(shop, store):
     assert store.book("t", "a", "ann")
     upsert = {"update_conflicts": True, "unique_fields": ["name"]}
     for write in (
-        stale.save,
         lambda: seats.bulk_update([stale], ["label", "taken"]),
         lambda: seats.update(taken=False),
         lambda: seats.update(name=F("label")),
@@ -171,7 +209,7 @@ def other_writes(shop, store):
     with refused():
         seats.update(taken=False)
     mapping(shop, taken={"others_may": ["update", "delete"]})
-    stale.save()
+    seats.update(taken=False)
     loaded = seats.get()
     assert store.book("u", "a", "ann")
     loaded.save()

@@ -12,6 +12,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Callable, Collection, Iterable
+from copy import deepcopy
 from datetime import date, time, timedelta
 from decimal import Decimal
 from functools import wraps
@@ -23,9 +24,10 @@ from accordant_runtime.services.mapping.write_guard import Guard, check_update
 
 _models: Final[Any] = import_module("django.db.models")
 _compilers: Final[Any] = import_module("django.db.models.sql.compiler")
+_descriptors: Final[Any] = import_module("django.db.models.fields.related_descriptors")
 
 _IMMUTABLE: Final = (type(None), int, float, str, bytes, Decimal, date, time, timedelta, UUID)
-"""Any other value may have been changed in place, so only the stored one is compared with it."""
+"""Lists and dicts are copied. Any other value is compared only with the stored one."""
 
 _guards: Final[dict[str, dict[tuple[str, str], Guard]]] = {}
 """By the name of the table, and then by service and variable."""
@@ -78,7 +80,9 @@ def _remember(instance: Any, names: Collection[str] | None = None) -> None:
             if names is None or field.name in names or field.attname in names
         }
         instance._state.accordant_loaded = {
-            name: value for name, value in values.items() if isinstance(value, _IMMUTABLE)
+            name: value if isinstance(value, _IMMUTABLE) else deepcopy(value)
+            for name, value in values.items()
+            if isinstance(value, (*_IMMUTABLE, list, dict))
         }
 
 
@@ -126,6 +130,34 @@ def _refresh(
     _remember(instance, fields)
 
 
+@_around(_models.QuerySet, "bulk_create")
+def _create_many(create: Any, *arguments: Any, **options: Any) -> Any:
+    instances = create(*arguments, **options)
+    for instance in instances:
+        if instance.pk is not None:
+            _remember(instance)
+    return instances
+
+
+@_around(_descriptors.ForwardOneToOneDescriptor, "get_object")
+def _parent(get: Any, descriptor: Any, instance: Any) -> Any:
+    """Django makes the object of a parent model from the attributes of its child."""
+    found = get(descriptor, instance)
+    if descriptor.field.remote_field.parent_link and not _loaded(found):
+        found._state.accordant_loaded = _loaded(instance)
+    return found
+
+
+@_around(_models.Model, "save")
+def _save_whole(save: Any, instance: Any, *arguments: Any, **options: Any) -> None:
+    """If some fields are deferred, Django itself names all others in `update_fields`."""
+    instance._state.accordant_is_whole = len(arguments) < 4 and options.get("update_fields") is None
+    try:
+        save(instance, *arguments, **options)
+    finally:
+        instance._state.accordant_is_whole = False
+
+
 @_around(_models.Model, "save_base")
 def _save(save: Any, instance: Any, *arguments: Any, **options: Any) -> None:
     is_new = instance._state.adding or instance.pk is None
@@ -147,7 +179,8 @@ def _update_row(
     loaded = _loaded(instance)
     is_stored = not instance._state.adding and instance._state.db == alias
     is_stored &= loaded.get(rows.model._meta.pk.attname, key) == key  # otherwise it is a copy
-    known = loaded if is_stored and named is None else {}
+    is_whole = named is None or getattr(instance._state, "accordant_is_whole", False)
+    known = loaded if is_stored and is_whole else {}
     assigned = {
         field: value
         for field, _, value in values
