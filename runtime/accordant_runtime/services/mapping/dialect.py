@@ -227,8 +227,8 @@ class Dialect(Protocol):
         A table without a schema is looked for on the search path.
         """
 
-    def triggers(self, tables: Collection[TableName]) -> list[Trigger]:
-        """Return those of some tables."""
+    def triggers(self, tables: Collection[TableName] | None) -> list[Trigger]:
+        """Return those of some tables, or of all."""
 
     def fingerprint(self, tables: Collection[TableName]) -> Statement:
         """Return a cheap query whose result changes with all that decides if some tables fit."""

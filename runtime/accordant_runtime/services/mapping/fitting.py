@@ -86,6 +86,7 @@ def fit(
         relations.restrict(table)
         own = {name for variable in table.variables for name in given[variable.name].accept}
         _restrict_by_hooks(table, fitter.models[table], own)
+    relations.check_other_triggers(tables, dialect.triggers(None))
     # These fail if the user lacks a right, or if a policy would hide rows.
     dialect.run([_trial(table, table.selected) for table in tables])
     return variables

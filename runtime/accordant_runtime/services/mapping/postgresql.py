@@ -116,6 +116,9 @@ _TRIGGERS: Final = f"""
         FROM pg_catalog.pg_class AS c JOIN pg_catalog.pg_namespace AS n ON relnamespace = n.oid
         WHERE (relname, nspname) IN (
             SELECT one ->> 1, one ->> 0 FROM json_array_elements($1::json) AS one)
+        UNION SELECT c.oid, nspname, relname
+        FROM pg_catalog.pg_class AS c JOIN pg_catalog.pg_namespace AS n ON relnamespace = n.oid
+        WHERE $2::boolean AND c.oid >= 16384 AND (relhastriggers OR relhasrules)
     ), actions (id, name, events, code) AS (
         SELECT tgrelid, tgname, tgtype::int, prosrc
         FROM pg_catalog.pg_trigger JOIN pg_catalog.pg_proc AS p ON p.oid = tgfoid
@@ -342,9 +345,10 @@ class PostgreSQL:
         results = self.run([(_PARTITIONS, [number]) for number, *_ in found])
         return {TableName(schema, name) for rows in results for schema, name in rows}
 
-    def triggers(self, tables: Collection[TableName]) -> list[Trigger]:
-        """Return the triggers and rules of some tables."""
-        [found] = self.run([(_TRIGGERS, [json.dumps([*tables])])])
+    def triggers(self, tables: Collection[TableName] | None) -> list[Trigger]:
+        """Return the triggers and rules of some tables, or of all."""
+        named = json.dumps([*(tables or ())])
+        [found] = self.run([(_TRIGGERS, [named, json.dumps(tables is None)])])
         return [
             Trigger(
                 TableName(schema, table),

@@ -3,7 +3,8 @@
 A write that would delete or change other mapped rows is refused, also if they are another
 service's. What a trigger writes is read off its code, which may be conditional. Its deletions
 are always refused. Its other writes of a mapped table are refused unless the mapping accepts the
-trigger, and so is code whose targets cannot be read off.
+trigger, and so is code whose targets cannot be read off. A trigger that only other code fires must
+be accepted too, if it names a mapped table.
 
 Columns are compared without case, as SQLite does. In PostgreSQL that can only refuse more.
 """
@@ -97,6 +98,33 @@ class Relations:
             self._harm(table, deletes) or table.no_delete or self._unaccepted(table, deletes)
         )
 
+    def check_other_triggers(
+        self, tables: Sequence[MappedTable], others: Sequence[Trigger]
+    ) -> None:
+        """Refuse triggers that write some tables, and that no operation fires. Raises `Misfit`."""
+        reached = {one for table in tables for one in table.reached}
+        for table in tables:
+            own = self._of(table)
+            names = {one.name.lower() for one in own}
+            missing = {
+                trigger.name
+                for trigger in others
+                if trigger.table not in reached and trigger.name not in self._accepted
+                for _, target in _writes(trigger)
+                # A name without a schema usually means the table of the trigger's own tenant.
+                if target.name.lower() in names
+                and own & (self._beside(trigger, target) or self._partitions(target))
+            }
+            if missing:
+                raise Misfit(
+                    f"triggers of other tables write {table.stored.name}. Drop them, or if they "
+                    "only create rows or change no mapped column, give its `Rows` "
+                    f"accept={sorted(missing)}"
+                )
+
+    def _beside(self, trigger: Trigger, target: TableName) -> set[TableName]:
+        return self._partitions(TableName(target.schema or trigger.table.schema, target.name))
+
     def _of(self, table: MappedTable) -> set[TableName]:
         return self._partitions(table.stored.location)
 
@@ -161,9 +189,7 @@ class Relations:
             is_shared = len(trigger.events) > 1 and "tg_op" in code.lower()
             is_plain = write.use is Use.DELETE or not is_shared
             cause = f"{trigger.name} on {trigger.table}; drop that, and let the operation do it"
-            for verb, schema, name in _WRITE.findall(code):
-                use = _USES[verb[0].upper()]
-                table = TableName(_unquoted(schema) or None, _unquoted(name))
+            for use, table in _writes(trigger):
                 yield _Write(table, use, None, cause, write.is_certain and is_plain, trigger.name)
 
     def check_opaque_types(self, tables: Sequence[MappedTable]) -> None:
@@ -201,6 +227,11 @@ class Relations:
                             places.append(place)
                             found.append((one.target.name.lower(), target))
         return [*dict.fromkeys(found)]
+
+
+def _writes(trigger: Trigger) -> Iterator[tuple[Use, TableName]]:
+    for verb, schema, name in _WRITE.findall(_REMARK.sub(" ", trigger.code)):
+        yield _USES[verb[0].upper()], TableName(_unquoted(schema) or None, _unquoted(name))
 
 
 def _changes(write: _Write, table: MappedTable) -> bool:

@@ -203,13 +203,13 @@ class SQLite:
         """Return only the table, since SQLite has no partitions."""
         return {TableName(None, _folded(table.name))}
 
-    def triggers(self, tables: Collection[TableName]) -> list[Trigger]:
-        """Return those of some tables."""
+    def triggers(self, tables: Collection[TableName] | None) -> list[Trigger]:
+        """Return those of some tables, or of all."""
         return [
             Trigger(table, name, [Use(parts[1].lower())], parts[2])
             for own, name, definition in self._query(_TRIGGERS)
-            if (table := TableName(None, _folded(own))) in tables
-            and (parts := _TRIGGER.search(definition))
+            for table in [TableName(None, _folded(own))]
+            if (tables is None or table in tables) and (parts := _TRIGGER.search(definition))
         ]
 
     def fingerprint(self, tables: Collection[TableName]) -> Statement:
