@@ -6,6 +6,8 @@ Each test that meets a refusal follows its advice, and goes on.
 from __future__ import annotations
 
 import asyncio
+import subprocess
+import sys
 import threading
 from dataclasses import replace
 
@@ -197,6 +199,29 @@ def test_a_node_is_not_called_inside_a_transaction(file):
         with theatre.engine.begin():
             assert desk.call(module.Pay("q", "ann"), module.Paid, independent=True).ok
     assert sql(file, "SELECT credit FROM guests") == [(200,)]
+
+
+def test_a_transaction_that_began_before_the_first_node_is_noticed(file):
+    subprocess.run([sys.executable, "-c", NEW_NODE, module_file("theatre"), file], check=True)
+
+
+NEW_NODE = """
+import sys
+from accordant_runtime import RequestError, load_module, start
+
+assert "sqlalchemy" not in sys.modules
+import sqlalchemy as sa
+
+module = load_module(sys.argv[1])
+with sa.create_engine("sqlite://").connect() as connection:
+    connection.exec_driver_sql("CREATE TABLE orders (id integer)")
+    with start(module, role="Desk", services={"Store": sys.argv[2]}) as desk:
+        try:
+            sys.exit(desk.call(module.Pay("p", "ann"), module.Paid))
+        except RequestError:
+            connection.commit()
+        assert desk.call(module.Pay("p", "ann"), module.Paid).ok
+"""
 
 
 # --- the ORM's writes ---
@@ -399,15 +424,15 @@ def test_an_upgrade_maps_no_table_that_has_rows(file):
 DEBIT = "UPDATE guests SET credit = credit - 10 WHERE name = NEW.guest;"
 
 
-def add_trigger(url, code):
+def add_trigger(url, code, table="tickets"):
     if url.startswith("sqlite"):
-        sql(url, f"CREATE TRIGGER debit AFTER INSERT ON tickets BEGIN {code} END")
+        sql(url, f"CREATE TRIGGER debit AFTER INSERT ON {table} BEGIN {code} END")
     else:
         sql(
             url,
             f"CREATE FUNCTION debit() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN {code} "
             "RETURN NULL; END $$",
-            "CREATE TRIGGER debit AFTER INSERT ON tickets FOR EACH ROW EXECUTE FUNCTION debit()",
+            f"CREATE TRIGGER debit AFTER INSERT ON {table} FOR EACH ROW EXECUTE FUNCTION debit()",
         )
 
 
@@ -421,6 +446,15 @@ def test_a_trigger_that_writes_a_mapped_table_is_refused_also_later(url):
     sql(url, "DROP TRIGGER debit" + ("" if url.startswith("sqlite") else " ON tickets"))
     assert theatre.store.book("t", "a", "ann")
     assert sql(url, "SELECT credit FROM guests") == [(5,)]
+
+
+def test_a_trigger_of_an_unmapped_table_is_refused_too(url):
+    theatre = Theatre(url)
+    sql(url, "CREATE TABLE members (name text)")
+    add_trigger(url, "INSERT INTO guests VALUES (NEW.name, 0);", "members")
+    with pytest.raises(ServiceError, match=r"write .*guests. Drop them.*accept=\['debit'\]"):
+        theatre.store.top_up("p", "ann", 5)
+    assert Theatre(url, credit={"accept": ["debit"]}).store.top_up("p", "ann", 5)
 
 
 def test_an_accepted_trigger_runs(url):

@@ -48,8 +48,6 @@ class Blocking:
         self.id, self.module = endpoint.id, endpoint.module
         self._endpoint = endpoint
         self._has_services = has_services
-        if has_services:
-            open_transactions.watch()
 
     def request(
         self, request: Message, *, timeout: float | None = TIMEOUT, independent: bool = False

@@ -22,15 +22,16 @@ _reading: Final = WeakSet[Any]()
 """The connections of sessions, until they send more than queries."""
 
 
-def watch() -> None:
-    """Note from now on which transactions begin in SQLAlchemy, if the program uses that."""
-    if "sqlalchemy" in sys.modules:
-        _listen()
+class _DialectImports:
+    """A finder of no module. SQLAlchemy imports a dialect for its first engine at the latest."""
+
+    def find_spec(self, name: str, *_: object) -> None:
+        if name.startswith("sqlalchemy.dialects."):
+            _listen()
 
 
 def is_in_transaction() -> bool:
     """Whether this thread has a transaction that may still write or roll back."""
-    watch()
     used = filter(None, (reference() for reference in _used.get()))
     return _has_atomic_block() or any(map(_may_write, used))
 
@@ -86,3 +87,10 @@ def _listen() -> None:
     sql.event.listen(session, "after_transaction_create", _note)
     sql.event.listen(session, "after_attach", _note)
     sql.event.listen(session, "after_begin", _note_reading)
+
+
+# A node may be created inside a transaction, so listening begins before any does.
+if sys.modules.get("sqlalchemy"):
+    _listen()
+else:
+    sys.meta_path.insert(0, _DialectImports())
