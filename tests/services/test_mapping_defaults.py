@@ -10,6 +10,7 @@ import subprocess
 import sys
 import threading
 from dataclasses import replace
+from functools import partial
 
 import accordant
 import pytest
@@ -385,6 +386,24 @@ def test_a_lost_table_is_not_replaced(url, lost):
         theatre.store.top_up("p", "ann", 100)
     sql(url, *(f"ALTER TABLE lost{name} RENAME TO {OWN}{name}" for name in lost))
     assert not theatre.store.top_up("p", "ann", 100)
+
+
+@pytest.mark.filterwarnings("ignore:Skipped unsupported reflection")
+def test_submitted_requests_are_in_the_schema_too(url):
+    theatre, module, requests = Theatre(url), seats(), "seats__desk__requests"
+    desk = partial(start, module, role="Desk", services={"Store": theatre.tables})
+    sql(url, f"ALTER TABLE {requests} RENAME TO lost")
+    refused = pytest.raises(RequestError, match="restore it with its rows")
+    with desk() as node, theatre.engine.begin() as connection, refused:
+        node.submit(module.Pay("p", "ann"), connection)
+    sql(url, f"ALTER TABLE lost RENAME TO {requests}")
+    with desk() as node, theatre.engine.begin() as connection:
+        node.submit(module.Pay("p", "ann"), connection)
+    with theatre.engine.connect() as connection:
+        options = {"compare_server_default": not url.startswith("sqlite")}  # it has no IDENTITY
+        context = MigrationContext.configure(connection, opts=options)
+        steps = produce_migrations(context, theatre.metadata).upgrade_ops.ops
+    assert [step for step in steps if step.table_name == requests] == []
 
 
 def test_tables_that_accordant_has_created_can_join_the_schema(url):

@@ -176,6 +176,10 @@ class OnApplicationTables(Protocol):
     def own_database(self) -> str | None:
         """The URL for other tables of the node's; None if those there are another tenant's."""
 
+    @property
+    def is_migrated(self) -> bool:
+        """Whether the application's migrations create those tables."""
+
 
 @runtime_checkable
 class LimitsSize(Protocol):

@@ -4,13 +4,16 @@ from __future__ import annotations
 
 import asyncio
 import sys
+import time
 from dataclasses import replace
+from functools import partial
 from importlib import import_module
 from pathlib import Path
 
 import django
 import pytest
 from accordant_runtime import CallRefused, RequestError, ServiceError, Tables, operations, start
+from django.apps import apps
 from django.conf import settings
 from django.core.management import call_command
 from django.db import DatabaseError, connection, transaction
@@ -109,6 +112,7 @@ def main(url, folder):
     code_of_models(shop, module)
     if url.startswith("sqlite"):
         lost_transactions(shop, store, url)
+    submitted_requests(shop, module, folder)
     nodes(shop, module)
 
 
@@ -309,6 +313,27 @@ def lost_transactions(shop, store, url):
     with refused("repeat it"):
         view()
     assert store.book("v", "c", "ann")
+
+
+def submitted_requests(shop, module, folder):
+    """A waiting request goes with a flush, and a dump brings it into a newly migrated table."""
+    desk = partial(start, module, role="Desk", services={"Store": shop.tables})
+    model = apps.get_model("shop", "SeatsDeskRequests")
+    with desk() as node, transaction.atomic():
+        node.submit(module.Pay("s", "dan"), connection)
+        model.objects.update(set_aside=True)  # so that it stays
+    call_command("dumpdata", "shop", output=f"{folder}/dump.json", verbosity=0)
+    call_command("flush", interactive=False, verbosity=0)
+    assert not model.objects.exists()
+    with connection.schema_editor() as editor:
+        editor.delete_model(model)
+        editor.create_model(model)
+    call_command("loaddata", f"{folder}/dump.json", verbosity=0)
+    assert model.objects.update(set_aside=False) == 1
+    with desk():
+        while model.objects.exists():
+            time.sleep(0.02)
+    assert shop.Guest.objects.get(name="dan").credit == 100
 
 
 def nodes(shop, module):

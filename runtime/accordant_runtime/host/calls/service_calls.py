@@ -155,18 +155,19 @@ class ServiceCalls:
         self._save_seen()
         self._log_rebinding(deployment.replaced | self._groups.replaced)
 
-    def databases(self) -> list[tuple[object, Path, str | None]]:
+    def databases(self) -> list[tuple[object, Path, str | None, bool]]:
         """Return the `places` of the plain services in order, each with its instance.
 
-        Mapped tables are given by their URL.
+        Mapped tables are given by their URL. The last part says whether migrations create tables.
         """
         found = []
         for name in (name for name in services(self._host.module) if name in self.places):
             place, directory = self.places[name]
             connection = self._connections[name]
+            is_migrated = False
             if isinstance(connection, OnApplicationTables):
-                place = connection.own_database
-            found.append((place, directory, connection.instance))
+                place, is_migrated = connection.own_database, connection.is_migrated
+            found.append((place, directory, connection.instance, is_migrated))
         return found
 
     async def _check_versions(

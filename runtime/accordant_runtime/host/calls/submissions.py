@@ -22,7 +22,6 @@ from typing import Any, Final, TypeVar
 from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, Metric
 
 from accordant_runtime import threads
-from accordant_runtime.calls import client_requests
 from accordant_runtime.contract import Message
 from accordant_runtime.host.application import HostError
 from accordant_runtime.host.calls.known_tables import SUBMISSIONS, KnownTables, TableKey
@@ -30,7 +29,7 @@ from accordant_runtime.host.calls.tasks import Origin
 from accordant_runtime.host.config import ConfigError
 from accordant_runtime.services.connection import ServiceError
 from accordant_runtime.services.identity import OtherState
-from accordant_runtime.services.sql.submission_format import SubmissionCodec
+from accordant_runtime.services.sql.submission_format import SubmissionCodec, takes_requests
 from accordant_runtime.services.sql.submission_table import (
     Claim,
     Counts,
@@ -39,10 +38,9 @@ from accordant_runtime.services.sql.submission_table import (
     SubmissionTable,
     Target,
     is_database,
+    table_of_role,
 )
-from accordant_runtime.services.sql.tables import owned_table_name
 from accordant_runtime.services.sql.transaction import Failure
-from accordant_runtime.types import Types
 from accordant_runtime.wire.calls import Unavailable
 
 T = TypeVar("T")
@@ -96,7 +94,7 @@ class Submissions:
         self.counts = Counts()
         self.codec = SubmissionCodec(host.module)
         self._host = host
-        self._name = owned_table_name(host.module.PROTOCOL, host.role, "requests")
+        self._name = table_of_role(host.module, host.role)
         self._key = TableKey(SUBMISSIONS)
         self._thread: _TableThread | None = None
         self._loop_task: asyncio.Task[None] | None = None
@@ -114,29 +112,28 @@ class Submissions:
     # --- life ---
 
     async def open(
-        self, places: list[tuple[object, Path, str | None]], tables: KnownTables
+        self, places: list[tuple[object, Path, str | None, bool]], tables: KnownTables
     ) -> None:
-        """Open the table, given the places, directories and instances of the role's services.
+        """Open the table, given the `databases` of the role's services.
 
         A table that was not asked for stops the start only if it has been lost. Raises
         `ConfigError` and `ServiceError`.
         """
         host = self._host
         chosen = host.options.submissions
-        if chosen is False or not self._takes_requests():
+        if chosen is False or not takes_requests(host.module, host.role):
             return
         if chosen is not True:
             if not is_database(chosen):  # it is not shown, since it may have a password
                 raise ConfigError("submissions: give the URL of a SQLite or PostgreSQL database")
-            places = [(chosen, host.working_directory or Path.cwd(), None)]
+            places = [(chosen, host.working_directory or Path.cwd(), None, False)]
         self._tables = tables
-        for place, directory, service in places:
+        for place, directory, service, is_migrated in places:
             if is_database(place):
                 self._key = TableKey(SUBMISSIONS, beside=service)
                 known = tables.expected(self._key)
-                self._thread = _TableThread(
-                    partial(SubmissionTable, self._name, str(place), directory, known)
-                )
+                table = partial(SubmissionTable, self._name, str(place), directory, known)
+                self._thread = _TableThread(partial(table, is_migrated=is_migrated))
                 break
         else:
             return
@@ -147,12 +144,6 @@ class Submissions:
             if chosen is not True:
                 raise ServiceError(f"the table of submitted requests: {error}") from None
             self._report(error)
-
-    def _takes_requests(self) -> bool:
-        module = self._host.module
-        types = Types(module)
-        role = module.ROLES[self._host.role]
-        return any(types.handlers(role, class_) for class_ in client_requests(module).values())
 
     def begin(self) -> None:
         """Begin to run requests."""

@@ -127,6 +127,7 @@ class MappedConnection:
         self.instance = inner.instance
         self._inner = inner
         self._url = url
+        self.is_migrated = bool(migrated_tables(inner._mapping))
         self._retrying = asyncio.Lock()
         self._rechecking: asyncio.Task[None] | None = None
 

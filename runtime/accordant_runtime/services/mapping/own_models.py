@@ -7,16 +7,20 @@ version, and a flush takes the service back to before its first start.
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Collection, Mapping
+from functools import partial
 from importlib import import_module
 from itertools import chain
 from typing import Any, Final
 
+from accordant_runtime.calls import Calls
 from accordant_runtime.contract import Role
 from accordant_runtime.services import stored_values
 from accordant_runtime.services.connection import ServiceError
 from accordant_runtime.services.declaration import Declaration
 from accordant_runtime.services.snapshots import UNREADABLE, Reading, Select
+from accordant_runtime.services.sql.submission_format import takes_requests
+from accordant_runtime.services.sql.submission_table import due_index, table_of_role
 from accordant_runtime.services.sql.table_names import table_names
 from accordant_runtime.services.sql.tables import tables_of
 from accordant_runtime.services.sql.transaction import Database, pages
@@ -30,23 +34,58 @@ _PAGE: Final = 10_000
 
 
 def declare(declaration: Declaration, mapped: Collection[str], owner: Any) -> set[str]:
-    """Add models to Django's app of a label, or tables to a `MetaData`. Return their names."""
+    """Add models to Django's app of a label, or tables to a `MetaData`. Return their names.
+
+    The roles that call the service get models for their submitted requests, which are not returned.
+    """
+    module = declaration.module
+    callers = {one.role for one in Calls(module).sites.values() if one.service == declaration.name}
+    for role in sorted(role for role in callers if takes_requests(module, role)):
+        if isinstance(owner, str):
+            _django_requests(f"{module.PROTOCOL}{role}Requests", table_of_role(module, role), owner)
+        else:
+            _sqlalchemy_requests(table_of_role(module, role), owner)
     names = table_names(declaration, prefixed=True, mapped=mapped)
     suffixes = {table: f"_{variable}" for variable, table in names.variables.items()}
     for table, suffix in {names.own: "Metadata", names.outputs: "Outputs", **suffixes}.items():
         if isinstance(owner, str):
-            _django_model(f"{declaration.module.PROTOCOL}{declaration.name}{suffix}", table, owner)
+            _django_entries(f"{module.PROTOCOL}{declaration.name}{suffix}", table, owner)
         else:
             _sqlalchemy_table(table, owner)
     return {*names.basic}
 
 
-def _django_model(name: str, table: str, app_label: str) -> None:
+def _django_entries(name: str, table: str, app_label: str) -> None:
     from accordant_runtime.django_fields import RowId
 
     models = import_module("django.db.models")
-    options = {"app_label": app_label, "db_table": table, "default_permissions": ()}
     fields = {"id": RowId(primary_key=True), "key": models.TextField(), "value": models.TextField()}
+    _django_model(name, table, app_label, fields)
+
+
+def _django_requests(name: str, table: str, app_label: str) -> None:
+    """It has no field for the table's instance, so a dump can be loaded into another database."""
+    apps = import_module("django.apps").apps.all_models.values()
+    if any(model._meta.db_table == table for app in apps for model in app.values()):
+        return  # the role calls another mapped service too
+    models = import_module("django.db.models")
+    fields = {
+        "id": models.BigAutoField(primary_key=True),
+        "request": models.TextField(),
+        "fields": models.TextField(),
+        "submitted": models.BigIntegerField(),
+        "due": models.BigIntegerField(),
+        "attempts": models.IntegerField(),
+        "claim": models.TextField(null=True),
+        "set_aside": models.BooleanField(),
+        "error": models.TextField(null=True),
+    }
+    _django_model(name, table, app_label, fields)
+
+
+def _django_model(name: str, table: str, app_label: str, fields: Mapping[str, object]) -> None:
+    models = import_module("django.db.models")
+    options = {"app_label": app_label, "db_table": table, "default_permissions": ()}
     members = {**fields, "Meta": type("Meta", (), options), "__module__": __name__}
     type(name, (models.Model,), members)
 
@@ -63,6 +102,31 @@ def _sqlalchemy_table(name: str, metadata: Any) -> None:
         schema=sql.schema.BLANK_SCHEMA,  # the search path decides, as for the identity
         info={MARK: True},
         keep_existing=True,
+    )
+
+
+def _sqlalchemy_requests(name: str, metadata: Any) -> None:
+    if name in metadata.tables:
+        return
+    sql = import_module("sqlalchemy")
+    number = sql.BigInteger().with_variant(sql.Integer(), "sqlite")
+    filled = partial(sql.Column, nullable=False, server_default=sql.FetchedValue())
+    is_open = sql.text("NOT set_aside")
+    sql.Table(
+        name,
+        metadata,
+        sql.Column("id", number, sql.Identity(), primary_key=True),
+        sql.Column("request", sql.Text, nullable=False),
+        filled("fields", sql.Text),
+        filled("submitted", sql.BigInteger),
+        filled("due", sql.BigInteger),
+        filled("attempts", sql.Integer),
+        sql.Column("claim", sql.Text),
+        filled("set_aside", sql.Boolean),
+        sql.Column("error", sql.Text),
+        filled("instance", sql.Text),
+        sql.Index(due_index(name), "due", sqlite_where=is_open, postgresql_where=is_open),
+        schema=sql.schema.BLANK_SCHEMA,
     )
 
 

@@ -14,7 +14,7 @@ from accordant_runtime.codec import CodecError, Json
 from accordant_runtime.contract import Message, Module, field_defaults
 from accordant_runtime.plain_json import PlainCodec, find_name
 from accordant_runtime.services.sql.tables import dumps
-from accordant_runtime.types import ClassShape
+from accordant_runtime.types import ClassShape, Types
 
 
 class SubmissionCodec(PlainCodec):
@@ -55,3 +55,9 @@ class SubmissionCodec(PlainCodec):
             if name not in given:
                 given[name] = self.encode(shape.parts[shape.names.index(name)], default)
         return super()._record(shape, given)
+
+
+def takes_requests(module: Module, role: str) -> bool:
+    """Whether a role has a handler for a request that could be submitted."""
+    types, code = Types(module), module.ROLES[role]
+    return any(types.handlers(code, class_) for class_ in client_requests(module).values())
