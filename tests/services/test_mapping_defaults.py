@@ -343,6 +343,41 @@ def test_rows_that_were_there_need_a_passed_audit(url):
     assert [theatre.store.book("new", seat, "bob") for seat in "ab"] == [False, True]
 
 
+def test_a_further_tenant_with_rows_needs_a_passed_audit(url, tmp_path):
+    spec = tmp_path / "shop.accord"
+    spec.write_text(
+        "protocol Shop\nopaque Key\nservice Store:\n    stock: map Key to int\n"
+        "    public operation add(key: Key):\n        stock[key] += 1\n"
+        "safety in_stock: forall k: Key: Store.stock[k] >= 0\n"
+    )
+    module = service_in(built(spec.read_text())).module
+    names = "items", "empty", "filled"
+    found = test_mapping.reflected(url, *(test_mapping.ITEMS.replace("items", n) for n in names))
+    engine = engine_for(url)
+
+    def tables(name):
+        return Tables(engine, stock=Rows(found[name])).waive("models")
+
+    def add(name):
+        operations(module.StoreOperations, tables(name), engine).add("a")
+
+    add("items")
+    with engine.connect() as connection:
+        store = operations(module.StoreOperations, tables("empty"), connection)
+        for end in connection.rollback, connection.commit:
+            store.add("a")
+            end()
+    add("empty")
+    add("empty")
+    sql(url, "INSERT INTO filled SELECT * FROM items")
+    with pytest.raises(ServiceError, match="accordant audit"):
+        add("filled")
+    accordant.audit(spec, {"Store": tables("filled")}, jobs=1)
+    add("filled")
+    add("filled")
+    assert sql(url, "SELECT stock FROM filled") == [(3,)]
+
+
 def test_a_node_needs_the_audit_too_or_a_waiver(file):
     theatre = Theatre(file)
     sql(file, f"""INSERT INTO {OWN}__paid VALUES ('"p" ', '"p"', 'true')""")

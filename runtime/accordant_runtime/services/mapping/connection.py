@@ -220,6 +220,7 @@ class MappedTransactions(DatabaseConnection):
         self._may_vary = {name: compared.detector(shape) for name, shape in self._shapes.items()}
         self.problem: str | None = None
         self.is_other_tenant = False
+        self._is_new_tenant = False
         self._is_fitted = False
         self._last_write: int | None = None  # of the newer version, while this one waits to return
         self._given = tables.variables
@@ -297,6 +298,10 @@ class MappedTransactions(DatabaseConnection):
                 raise _Refusal(f"{declaration.name}: {reason_of(error)}") from None
             raise
         if self.is_other_tenant:
+            audits = not is_waived(self._mapping, "audit")
+            self._is_new_tenant = first_start.start_tenant(
+                declaration, self._database, self._variables, audits=audits
+            )
             return after
         return tenants.with_tables(after, self._variables, self._dialect)
 

@@ -2,6 +2,7 @@
 
 An audit that passes before the first start stores a digest of the rows that it has read, in the
 service's own table. The first start compares that with the rows as they are then.
+A further tenant that shares this table has a row of its own there, which also records its start.
 """
 
 from __future__ import annotations
@@ -19,6 +20,8 @@ from accordant_runtime.services.sql.transaction import Database, pages, statemen
 
 AUDIT: Final = "audit"
 """The id of the row with the digest."""
+STARTED: Final = "true"
+"""The value in a further tenant's row, once that has started."""
 
 _PAGE: Final = 10_000
 
@@ -51,6 +54,7 @@ def check_audited(
     database: Database,
     variables: Mapping[str, Variable],
     own_tables: Collection[str],
+    audit: str = AUDIT,
 ) -> None:
     """Raise `ServiceError` unless the mapped `variables` and some existing tables may be used."""
     name, own = declaration.name, table_name(declaration)
@@ -63,7 +67,7 @@ def check_audited(
     used = used or next((table for table in others if any(rows(table))), None)
     if used is None:
         return
-    found = own in own_tables and database.run([statement(database, "get", own, [AUDIT])])[0]
+    found = own in own_tables and database.run([statement(database, "get", own, [audit])])[0]
     problem = f"{used} has rows that the proof may not cover"
     if found:
         database.run([statement(database, "changing", own)])  # which lifts the limits on time
@@ -78,6 +82,29 @@ def check_audited(
         f"run `accordant audit SPEC {name} tables:MODULE:NAME`; in tests, call "
         '`tables.waive("audit")`'
     )
+
+
+def tenant_row(variables: Mapping[str, Variable]) -> str:
+    """Return the id of a further tenant's row."""
+    tables = sorted({str(variable.table.stored.location) for variable in variables.values()})
+    return f"{AUDIT} {_hash(repr(tables)):x}"
+
+
+def start_tenant(
+    declaration: Declaration, database: Database, variables: Mapping[str, Variable], *, audits: bool
+) -> bool:
+    """Record the start of a further tenant, and return whether it is the first one.
+
+    Raises `ServiceError`, as `check_audited` does.
+    """
+    own, row = table_name(declaration), tenant_row(variables)
+    [found] = database.run([statement(database, "get", own, [row])])
+    if found and found[0][1] == STARTED:
+        return False
+    if audits:
+        check_audited(declaration, database, variables, [own], row)
+    database.run([statement(database, "put", own, [row], ["null"], [STARTED])])
+    return True
 
 
 def check_added(declaration: Declaration, variables: Iterable[Variable]) -> None:

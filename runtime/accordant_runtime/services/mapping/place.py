@@ -145,8 +145,14 @@ async def read(reading: Reading, place: str | Tables) -> Role:
             compared = Compared(declaration.module, [declaration.name])
             spellings = compared.spellings(compared.held_by(declaration.code()))
             variables = fit(declaration, given, library, dialect, spellings)
-            tenants.is_other_tenant(identity, variables, dialect)
+            is_other_tenant = tenants.is_other_tenant(identity, variables, dialect)
             values = _values(reading, variables)
+            row = first_start.tenant_row(variables)
+            started = f"id = '{row}' AND value = '{first_start.STARTED}'"
+            if is_other_tenant and not snapshot.select(table_name(declaration), "id", started):
+                reading.record_audit = partial(
+                    _record_audit, reading, tables, library, values, row, is_created=True
+                )
             indexes = table_names(declaration, prefixed=identity.is_prefixed).indexes
             if not dialect.column_names(TableName(dialect.own_schema(), indexes)):
                 # No dump of the models has them. The next node builds them again.
@@ -157,7 +163,13 @@ async def read(reading: Reading, place: str | Tables) -> Role:
 
 
 def _record_audit(
-    reading: Reading, tables: Tables, library: Library, state: dict[str, Any], *, is_created: bool
+    reading: Reading,
+    tables: Tables,
+    library: Library,
+    state: dict[str, Any],
+    id: str = first_start.AUDIT,
+    *,
+    is_created: bool,
 ) -> None:
     """Store the digest of a state. In SQLite, a node's connection would turn WAL on."""
     declaration = reading.provisional
@@ -167,7 +179,7 @@ def _record_audit(
     url = _url(tables, library)
     with refusing(declaration.name):
         initial = usage_of(declaration).initial
-    row = first_start.AUDIT, "null", first_start.state_digest(declaration, state, initial)
+    row = id, "null", first_start.state_digest(declaration, state, initial)
 
     def creation(sql: Mapping[str, str]) -> str:
         return "SELECT 1" if is_created else sql["create"].format(own, digest(own)[:32])

@@ -22,6 +22,7 @@ from accordant_runtime.services.declaration import Declaration, Ran
 from accordant_runtime.services.engines.overlaps import Footprint, Way
 from accordant_runtime.services.identity import check_still_admitted, parse_identity
 from accordant_runtime.services.indexing.indexes import Searcher
+from accordant_runtime.services.mapping import first_start
 from accordant_runtime.services.mapping.connection import Outdated
 from accordant_runtime.services.mapping.declared import Tables, committed_calls
 from accordant_runtime.services.mapping.dialect import quoted, reason_of
@@ -230,7 +231,7 @@ class _Worker(LockingTransactions):
         if stored and (found := parse_identity(self._own, stored)).instance in self._instances:
             check_still_admitted(self._declaration, found)
         self._open_state()
-        if self._identity == stored:
+        if self._identity == stored and not self._is_new_tenant:
             run([(f"ROLLBACK TO {_SAVEPOINT}", ())])
         run([(f"RELEASE {_SAVEPOINT}", ())])
         self._instances.add(str(self.instance))
@@ -259,10 +260,11 @@ class _Worker(LockingTransactions):
             (self._own, self.place, self.instance), restores.Committed()
         )
         known = committed.total
+        tenant = [first_start.tenant_row(self._variables)] if self.is_other_tenant else []
         try:
             if self.borrowed.is_crowded and isinstance(rows, LockingTransaction):
                 rows.is_alone = self.borrowed.lock_service(self._own)
-            first = [self._sql("shared"), self._sql("rows", "", ["identity", *own])]
+            first = [self._sql("shared"), self._sql("rows", "", ["identity", *own, *tenant])]
             first.append(restores.query(self._database, self._own))
             first.append(self.borrowed.hiding(self._all_tables()))
             found, counters, hidden = self._database.run(first)[1:]
@@ -276,7 +278,8 @@ class _Worker(LockingTransactions):
             if not error.is_about_statement:  # otherwise its tables are gone
                 raise
         values = {name: value for name, value, _ in found}
-        if values.get("identity") != self._identity:
+        has_started = all(values.pop(row, None) == first_start.STARTED for row in tenant)
+        if values.get("identity") != self._identity or not has_started:
             self._identity = ""
             raise _Restart("its stored identity keeps changing")
         self._committed, self._total = committed, restores.total(counters)
