@@ -77,16 +77,19 @@ def shared_value(module: Module, cluster: Any, name: str, *arguments: object) ->
 
 def encode_shared(module: Module, cluster: Any) -> dict[str, Json]:
     """Return the shared constants as JSON, by name. Equal constants have equal encodings."""
-    constants = shared_constants(module)
-    if not constants:
+    constants = shared_constants(module).items()
+    return encode_constants(module, {name: getattr(cluster, one.field) for name, one in constants})
+
+
+def encode_constants(module: Module, values: Mapping[str, Any]) -> dict[str, Json]:
+    """Like `encode_shared`, for the values of some shared constants."""
+    if not values:
         return {}
-    codec, encoded = Codec(module), {}
-    for name, constant in constants.items():
-        value = getattr(cluster, constant.field)
+    constants, codec, encoded = shared_constants(module), Codec(module), {}
+    for name, value in values.items():
         data = codec.encode(value)
-        encoded[name] = (
-            {"entries": data} if constant.arguments and isinstance(value, dict) else data
-        )
+        is_table = constants[name].arguments and isinstance(value, dict)
+        encoded[name] = {"entries": data} if is_table else data
     return encoded
 
 

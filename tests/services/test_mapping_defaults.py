@@ -21,6 +21,7 @@ from accordant_runtime import (
     Rows,
     ServiceError,
     Tables,
+    load_module,
     operations,
     start,
 )
@@ -376,6 +377,27 @@ def test_a_further_tenant_with_rows_needs_a_passed_audit(url, tmp_path):
     add("filled")
     add("filled")
     assert sql(url, "SELECT stock FROM filled") == [(3,)]
+
+
+def test_an_audit_counts_only_for_its_constants(file, tmp_path):
+    spec, constants = tmp_path / "shop.accord", tmp_path / "constants.toml"
+    spec.write_text(
+        "protocol Shop\nopaque Key\nconst most: int\nassume natural: most >= 0\n"
+        "service Store:\n    stock: map Key to int\n"
+        "    public operation add(key: Key):\n        if stock[key] < most: stock[key] += 1\n"
+        "safety fits: forall k: Key: Store.stock[k] <= most\n"
+    )
+    constants.write_text("[constants]\nmost = 9\n")
+    kind = load_module(built(spec.read_text())).StoreOperations
+    items = test_mapping.reflected(file, test_mapping.ITEMS)["items"]
+    engine = engine_for(file)
+    tables = Tables(engine, stock=Rows(items)).waive("models")
+    sql(file, "INSERT INTO items VALUES ('a', 5)")
+    accordant.audit(spec, {"Store": tables}, constants=constants, jobs=1)
+    with pytest.raises(ServiceError, match="another value of `most`"):
+        operations(kind, tables, engine, constants={"most": 2}).add("a")
+    operations(kind, tables, engine, constants={"most": 9}).add("a")
+    assert sql(file, "SELECT stock FROM items") == [(6,)]
 
 
 def test_a_node_needs_the_audit_too_or_a_waiver(file):

@@ -49,14 +49,14 @@ class Reading:
     A reader adds to `problems` why the state that it returns may not be the one that matters, with
     advice. No audit passes then. It adds to `assumptions` what the user has declared instead.
     If the service's first start waits for an audit, `record_audit` stores that this state has
-    passed one. It raises `ServiceError`.
+    passed one, with some parameters and constants as JSON. It raises `ServiceError`.
     """
 
     def __init__(self, module: Module, name: str, directory: Path = Path()) -> None:
         self.directory = directory
         self.problems: list[str] = []
         self.assumptions: list[str] = []
-        self.record_audit: Callable[[], None] | None = None
+        self.record_audit: Callable[[Mapping[str, object]], None] | None = None
         nodes = {module.CLUSTER_FIELDS[role]: (role,) for role in module.ROLES}
         self.provisional = Declaration(module, name, SimpleNamespace(**nodes))
 

@@ -19,7 +19,7 @@ from accordant_runtime.host.config import ConfigError, read_constants
 from accordant_runtime.load import LoadError, load
 from accordant_runtime.services.connection import ServiceError, Unknown
 from accordant_runtime.services.sql.database_urls import as_url
-from accordant_runtime.shared import decode_shared
+from accordant_runtime.shared import decode_shared, encode_constants
 
 from accordant.conformance.audit.constants import Constants
 from accordant.conformance.audit.verdicts import Judge, Verdict, worst
@@ -97,7 +97,7 @@ def _evaluate(
     findings.verdicts = {name: worst(found) for name, found in clauses.items()}
     for label, record in rows.record_audits.items() if findings.cover_rows else ():
         try:
-            record()
+            record({**given.parameters, **encode_constants(module, given.shared)})
         except ServiceError as error:
             findings.unrecorded = without_passwords(f"{label} cannot start yet, since {error}")
 

@@ -55,7 +55,7 @@ class ServiceRows:
         self.counts: dict[str, int] = {}
         self.assumptions: list[str] = []
         self.recorded: set[str] = set()
-        self.record_audits: dict[str, Callable[[], None]] = {}
+        self.record_audits: dict[str, Callable[[Mapping[str, object]], None]] = {}
         self.constants: Constants | None = None
         for done, (label, place) in enumerate(given.items()):
             advance(done, len(given), f"reading {label}")

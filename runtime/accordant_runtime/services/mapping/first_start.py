@@ -7,6 +7,7 @@ A further tenant that shares this table has a row of its own there, which also r
 
 from __future__ import annotations
 
+import json
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from hashlib import sha256
 from typing import Any, Final
@@ -19,7 +20,7 @@ from accordant_runtime.services.sql.tables import table_name
 from accordant_runtime.services.sql.transaction import Database, pages, statement
 
 AUDIT: Final = "audit"
-"""The id of the row with the digest."""
+"""The id of the row with the digest. Its key has the parameters and constants that were given."""
 STARTED: Final = "true"
 """The value in a further tenant's row, once that has started."""
 
@@ -74,9 +75,12 @@ def check_audited(
         values = read_variables(declaration, variables)
         values |= {table: {row[0]: row[2] for row in rows(table)} for table in others}
         initial = {name: variable.initial for name, variable in variables.items()}
-        if found[0][1] == state_digest(declaration, values, initial):
-            return
+        assumed, settings = json.loads(found[0][0]), json.loads(declaration.settings)
         problem = "the rows or the spec have changed since the audit"
+        if different := [key for key in assumed if assumed[key] != settings.get(key)]:
+            problem = f"the audit has assumed another value of `{different[0]}`"
+        elif found[0][1] == state_digest(declaration, values, initial):
+            return
     raise ServiceError(
         f"{name} has no record of a start in this database, and {problem}. Stop other writers and "
         f"run `accordant audit SPEC {name} tables:MODULE:NAME`; in tests, call "

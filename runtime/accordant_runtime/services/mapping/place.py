@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import os
 import re
 import sqlite3
@@ -132,7 +133,13 @@ async def read(reading: Reading, place: str | Tables) -> Role:
                     own = {name: snapshot.select(name, "id, value", "1 = 1") for name in others}
                 state = values | {name: {one[0]: one[1] for one in own[name]} for name in own}
                 reading.record_audit = partial(
-                    _record_audit, reading, tables, library, state, is_created=snapshot.is_used
+                    _record_audit,
+                    reading,
+                    tables,
+                    library,
+                    state,
+                    first_start.AUDIT,
+                    is_created=snapshot.is_used,
                 )
                 return _with_values(code, values)
             declaration, identity = reading.declared(stored)
@@ -167,7 +174,8 @@ def _record_audit(
     tables: Tables,
     library: Library,
     state: dict[str, Any],
-    id: str = first_start.AUDIT,
+    id: str,
+    settings: Mapping[str, object],
     *,
     is_created: bool,
 ) -> None:
@@ -179,7 +187,7 @@ def _record_audit(
     url = _url(tables, library)
     with refusing(declaration.name):
         initial = usage_of(declaration).initial
-    row = id, "null", first_start.state_digest(declaration, state, initial)
+    row = id, json.dumps(settings), first_start.state_digest(declaration, state, initial)
 
     def creation(sql: Mapping[str, str]) -> str:
         return "SELECT 1" if is_created else sql["create"].format(own, digest(own)[:32])
