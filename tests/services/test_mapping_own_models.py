@@ -127,7 +127,8 @@ def test_alembic_sees_the_tables_but_not_their_indexes():
     _, metadata = wallets("sqlite://")
     include = alembic_filter(built(PAYMENTS), metadata=metadata)
     assert include("payments__store__seen", "table", {})
-    assert not include("payments__front__requests", "table", {})
+    assert include("payments__front__requests", "table", {})
+    assert not include("payments__other__requests", "table", {})
     assert not include("any", "index", {"table_name": "payments__store__seen"})
     assert include("any", "index", {"table_name": "wallet"})
 
