@@ -105,6 +105,12 @@ role Node single:
     assert Path("spec.accord").read_text() == text
 
 
+def test_the_text_before_a_saved_scenario_stays_as_it_is(step) -> None:
+    text = GATE + "# the end  \n\n\n"
+    step(text, "leave red", "save mine")
+    assert Path("spec.accord").read_text().startswith(text + "scenario mine:")
+
+
 def test_a_path_without_effects_is_not_written(step) -> None:
     text = "protocol Idle\nrequest Go\nrole Node:\n    on request Go: pass\n"
     assert "no effect that a scenario could expect" in step(text, "n1 go", "save mine")

@@ -90,6 +90,32 @@ role Shop single never crashes:
 eventually p with fair Place: Shop.open = {} leads to Shop.open != {}
 """
 
+SWEPT = """protocol Swept
+opaque Order
+service Shop:
+    ghost unseen: set Order
+    is_open: bool
+    operation open():
+        if not is_open: unseen := {o: Order where true}
+        is_open := true
+    operation see(o: Order): unseen -= o
+"""
+
+SWEPT_FAIR = """protocol Swept
+opaque Order
+request See(o: Order)
+request Forget
+role Shop single never crashes:
+    ghost unseen: set Order
+    ghost is_new: bool
+    on start: unseen := {o: Order where true}
+    on request See(o):
+        if o in unseen: is_new := true
+        unseen -= o
+    on request Forget: is_new := false
+eventually p with fair See: not Shop.is_new leads to Shop.is_new
+"""
+
 KNOWN = "const known: set Order\nassume some_known: known != {}\n"
 TAKES = "possible p: Shop.open != {}\n"
 
@@ -100,6 +126,11 @@ TRUE = {
     "a safety claim": ORDERS + "safety p: exists o: Order: o not in Shop.shipped\n",
     "many orders": ORDERS + "possible p: size(Shop.open) >= 5\n",
     "more orders than are tried": ORDERS + "possible p: size(Shop.open) >= 40\n",
+    "a computed number of orders": ORDERS + "possible p: size(Shop.open) // 4 >= 4\n",
+    "an order in a ghost of all orders": SWEPT + "possible p: Shop.unseen != {}\n",
+    "a safety claim about that ghost": SWEPT + "safety p: Shop.is_open implies Shop.unseen != {}\n",
+    "a fair request that the ghost notices": SWEPT_FAIR,
+    "a set of orders": ORDERS + "safety p: exists s: set Order: not (s <= Shop.shipped)\n",
     "two orders for each stage": STAGES,
     "two orders for each witness": TOKENS,
     "three kinds of orders": KINDS,
@@ -133,6 +164,29 @@ def verified(text, tmp_path, search=2):
 def test_a_claim_that_needs_another_value_is_not_refuted(name, tmp_path):
     result = verified(TRUE[name], tmp_path)
     assert result.status != "refuted", result.text
+
+
+@pytest.mark.parametrize("kind", ["possible p:", "eventually p: true leads to"])
+def test_a_goal_that_holds_only_when_all_values_are_used_does_not_pass(kind, tmp_path):
+    text = f"""protocol Issued
+opaque Order
+role Shop single never crashes:
+    issued: set Order
+    every 10:
+        let o = fresh Order
+        issued += o
+{kind} forall o: Order: o in Shop.issued
+"""
+    result = verified(text, tmp_path)
+    assert result.status == "unknown"
+    assert "may not hold for a further Order" in result.text
+
+
+def test_a_goal_that_also_holds_for_unused_values_passes(tmp_path):
+    text = ORDERS.replace("    shipped: set", "    left: map Order to int\n    shipped: set")
+    text = text.replace("open += o", "left[o] := 1").replace("open -= o", "left[o] := 0")
+    text = text.replace("o in open", "left[o] > 0")
+    assert verified(text + "possible p: forall o: Order: Shop.left[o] <= 0\n", tmp_path).ok
 
 
 def test_a_new_order_lets_the_claim_hold(tmp_path):

@@ -12,7 +12,8 @@ equivalent among the further values if each choice leaves room on both sides for
 which doubles their number for each variable.
 
 An opaque type does not run out of values either. Its unused values are all alike, so a formula is
-evaluated once more, with a further one for each variable that can range over them.
+evaluated once more, with a further one for each variable that can range over them. Further sets
+also have further opaque elements.
 """
 
 from __future__ import annotations
@@ -27,7 +28,7 @@ from accordant.finite.domains.integers import OTHER
 from accordant.finite.domains.naming import element_names
 from accordant.finite.domains.rigid import all_sets, constants
 from accordant.finite.evaluate import carrier
-from accordant.finite.runs.sweeps import swept_above
+from accordant.finite.runs.sweeps import holds_when_unused, sweeps, swept_above
 from accordant.finite.steps.successors import extend, machine
 from accordant.finite.structure import Row, Structure, Value
 from accordant.model.formulas.forms import lift_conditionals, negation_normal, quantified, rebuild
@@ -81,13 +82,20 @@ class Unbounded:
         holds = bool(self._holds(state, *values))
         if holds not in self._certain:
             normal = negation_normal(lift_conditionals(self._formula), holds)
-            self._certain[holds] = _Certain(self._model, normal, self._parameters)
-            self._further[holds] = _open_opaque(self._model, normal) if self._more_opaque else []
+            opaque = endless_opaque(self._model) if self._more_opaque else frozenset()
+            self._certain[holds] = _Certain(self._model, normal, self._parameters, opaque)
+            self._further[holds] = open_opaque(self._model, normal) if self._more_opaque else []
         if further := self._further[holds]:
             more = with_opaque_values(self._model, state, further)
-            if bool(self._holds(more, *values)) != holds:
+            if self._reads_swept or bool(self._holds(more, *values)) != holds:
                 return None
         return holds if self._certain[holds](state, *values) else None
+
+    @cached_property
+    def _reads_swept(self) -> bool:
+        """Whether it reads a ghost whose rows at further opaque values are unknown."""
+        opaque, read = endless_opaque(self._model), symbols_of(self._formula)
+        return any(ghost in read and sorts & opaque for ghost, sorts in sweeps(self._model).items())
 
 
 def endless_opaque(model: Model) -> frozenset[Sort]:
@@ -101,7 +109,7 @@ def endless_opaque(model: Model) -> frozenset[Sort]:
     return opaque - counted - {model.call_sort}
 
 
-def _open_opaque(model: Model, formula: Term) -> list[Sort]:
+def open_opaque(model: Model, formula: Term) -> list[Sort]:
     """Return the sort of each opaque variable for which a further value may make a formula false.
 
     The formula is in normal form.
@@ -114,8 +122,9 @@ def _open_opaque(model: Model, formula: Term) -> list[Sort]:
     ]
     if all(one.kind == "exists" for one in quantifiers):
         return []
-    domain = ActiveDomain(sorts, empty_before_use(model))
-    if not any(domain.open(one) for one in quantifiers if one.kind == "forall"):
+    domain = ActiveDomain(sorts, empty_before_use(model).difference(sweeps(model)))
+    universal = (one for one in quantifiers if one.kind == "forall")
+    if all(holds_when_unused(model, one.body, v) for one in universal for v in domain.open(one)):
         return []
     variables = {variable for one in quantifiers for variable in domain.open(one)}
     return sorted((variable.sort for variable in variables), key=str)
@@ -124,8 +133,11 @@ def _open_opaque(model: Model, formula: Term) -> list[Sort]:
 class _Certain:
     """Whether a formula in normal form that holds in an instance also holds for unbounded types."""
 
-    def __init__(self, model: Model, formula: Term, parameters: Sequence[Var]) -> None:
+    def __init__(
+        self, model: Model, formula: Term, parameters: Sequence[Var], opaque: frozenset[Sort]
+    ) -> None:
         self._model = model
+        self._opaque = opaque
         computed = computed_sorts(model)
         self._inside = {
             d.sort: Symbol(f"in the instance: {d.sort}", (d.sort,), BOOL, mutable=False)
@@ -135,6 +147,7 @@ class _Certain:
         self._known = True  # what the formula reads of further values
         self._nested = 0
         self._of_sets = False
+        self._elements: list[Sort] = []  # a further opaque value for each that a further set needs
         self._holds = machine(model).compile(self._bounded(formula, 0), parameters)
 
     # These two analyse every action, and a formula without quantifiers needs neither.
@@ -153,6 +166,7 @@ class _Certain:
             return False
         more: Structure | None = with_more_values(self._model, state, 2**self._nested)
         if more is not None and self._of_sets:
+            more = with_opaque_values(self._model, more, self._elements)
             more = with_more_sets(self._model, more)
         if more is None:
             return False
@@ -184,7 +198,10 @@ class _Certain:
             self._known = False
         nested += len(further)
         self._nested = max(self._nested, nested)
-        self._of_sets |= any(isinstance(self._model.sort(v.sort.name), SetSort) for v in further)
+        for variable in sorted(further, key=str):
+            if isinstance(declared := self._model.sort(variable.sort.name), SetSort):
+                self._of_sets = True
+                self._elements += (one for one in leaves(declared.element) if one in self._opaque)
         inside = conjunction(
             Apply(self._inside[v.sort], (v,))
             for v in term.variables

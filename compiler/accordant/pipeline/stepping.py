@@ -128,12 +128,15 @@ class Stepper:
         self, name: str, violated: str | None, expected: str | None
     ) -> tuple[str, str, Model]:
         """Return the path as a scenario, the spec with it, and the model of that."""
+        spec = self.source.text
+        while not spec.endswith("\n\n"):
+            spec += "\n"
         for mark in ("", "_"):
             path = self.path
             text = scenario_text(self.model, path.trace, name, expected, mark, path.instead_of)
             if violated != expected:
                 text = f"# A bug, which violates {violated}. Delete this once it is fixed.\n{text}"
-            whole = f"{self.source.text.rstrip()}\n\n{text}"
+            whole = f"{spec}{text}"
             try:
                 return text, whole, compile_source(Source(self.source.path, whole)).model
             except SpecError as error:

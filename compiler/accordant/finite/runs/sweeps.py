@@ -75,6 +75,14 @@ def swept_above(model: Model) -> frozenset[Symbol]:
     return frozenset(symbol for symbol, sorts in sweeps(model).items() if sorts & further)
 
 
+def holds_when_unused(model: Model, formula: Term, variable: Var) -> bool:
+    """Whether a formula certainly holds if no step has mentioned the value of a variable."""
+    swept = sweeps(model)
+    initial = {one.symbol: one for one in model.initial if one.symbol not in swept}
+    ranging, new = frozenset(free_variables(formula)), frozenset((variable,))
+    return _AtNew(ranging, initial, frozenset(), frozenset(), new).holds(formula) is True
+
+
 @dataclass(frozen=True, slots=True)
 class _AtNew:
     """Evaluates formulas in which the variables `new` are a value that was not yet mentioned.
@@ -122,20 +130,24 @@ class _AtNew:
                     values = {self.holds(then), self.holds(otherwise)}
                     return values.pop() if len(values) == 1 else None
                 return self.holds(then if chosen else otherwise)
+            case Iff(left=left, right=right):
+                sides = self.holds(left), self.holds(right)
+                return None if None in sides else sides[0] == sides[1]
             case Equal(left=left, right=right):
-                if left == right:
-                    return True
+                first, second = self._value(left), self._value(right)
+                if first == second or (isinstance(first, Element) and isinstance(second, Element)):
+                    return first == second
                 return False if self._differ(left, right) or self._differ(right, left) else None
             case Apply(symbol=symbol, arguments=(low, high)) if symbol in self.orders:
                 if self._differ(low, high):
                     return False
                 return True if self._differ(high, low) else None
             case Apply(symbol=symbol, arguments=arguments) if symbol in self.initial:
-                first = self.initial[symbol]
-                pairs = list(zip(first.formals, arguments, strict=True))
+                start = self.initial[symbol]
+                pairs = list(zip(start.formals, arguments, strict=True))
                 new = frozenset(formal for formal, argument in pairs if argument in self.new)
                 ranging = frozenset(formal for formal, one in pairs if not self._is_old(one))
-                return replace(self, new=new, ranging=ranging).holds(first.value) if new else None
+                return replace(self, new=new, ranging=ranging).holds(start.value) if new else None
             case Quantified(kind="exists", variables=variables, body=body):
                 inner = replace(
                     self, new=self.new.difference(variables), ranging=self.ranging.union(variables)
@@ -145,7 +157,7 @@ class _AtNew:
                 return False if self._lacks(whole, columns) else None
             case Operation(operator="contains", arguments=(whole, *columns)):
                 return False if self._lacks(whole, columns) else None
-            case Var() | Element() | Apply() | Iff() | Quantified():
+            case Var() | Element() | Apply() | Quantified():
                 return None
             case Number() | Arithmetic() | AtMost() | Sum() | Operation() | Join():
                 return None

@@ -25,6 +25,7 @@ from msgspec import structs
 
 from accordant.finite.domains.clock_taint import has_ticks
 from accordant.finite.evaluate import carrier, environments, evaluate
+from accordant.finite.runs.sweeps import sweeps
 from accordant.finite.steps.priority import event_fields, event_inputs, event_key
 from accordant.finite.structure import Row, Structure, Value
 from accordant.finite.unbounded import (
@@ -367,6 +368,9 @@ class _Lasso:
         if not self._lets_time_pass():
             return
         columns = [variable.sort for variable in _event(handlers[0])]
+        swept = (ghost for ghost, sorts in sweeps(self._model).items() if sorts & {*columns})
+        if any(ghost in self._mattering() for ghost in swept):
+            yield f"a ghost is not known at the further values of the fair request `{name}`"
         if self._has_endless_values(handlers[0]):
             if (omitted := self._omitted(handlers)) is not None:
                 example = ", ".join(map(str, omitted.integers))

@@ -77,6 +77,7 @@ from accordant.modelcheck.liveness.new_values.renewals import Retirement
 from accordant.modelcheck.liveness.new_values.replay import Cycle, Execution
 from accordant.modelcheck.liveness.reductions import Reduction, concluded, leaves_out_executions
 from accordant.modelcheck.liveness.state_graph import VISIT
+from accordant.modelcheck.liveness.used_up import UsedUp
 from accordant.modelcheck.untimed import retimed
 from accordant.native.build import TooLarge, compiler
 from accordant.native.renewal import Renewal
@@ -109,6 +110,9 @@ relation to that for the present one."""
 
 _BRANCH_WORK = 3.0
 """Seeing which branches have run may take as much work as the check, and at least this."""
+
+_GOALS = 500
+"""In so many states of each instance, a goal is evaluated with further opaque values."""
 
 _UNCOMPILED = 100
 """The states of an instance that the evaluator visits sooner than it is compiled."""
@@ -399,6 +403,20 @@ class Survey:
             )
         return verdict
 
+    def _used_up_goal(self, instance: Instance) -> Unknown | None:
+        """Return the `doubt` of `UsedUp` about the first states in which a claim's goal holds."""
+        if self.claim is None:
+            return None
+        goal = UsedUp(self.model, self.claim.after, self.claim.variables)
+        holding = (
+            (state, row)
+            for row in (instance.rows() if goal.sorts else ())
+            for state, mark in enumerate(instance.space.marks)
+            if mark.after >> instance.row_number(row) & 1
+        )
+        doubts = (goal.doubt(instance.state(self.model, state), *row) for state, row in holding)
+        return next(filter(None, islice(doubts, _GOALS)), None)
+
     def _probed(self) -> Reachable | None:
         with suppress(OutOfTime):
             return None if self.probe is None else self.probe.run(self)
@@ -434,7 +452,7 @@ class Survey:
                 return Unknown(self.none, cause=Cause.UNTESTED)
             return Unknown(first.reason, cause=first.cause)
         self._begin("in the search for a livelock", None)
-        if (overriding := self.conclude()) is not None:
+        if (overriding := self.conclude() or self.doubt) is not None:
             return overriding
         deciding = self.deciding
         if self.finest and not any(map(self.finest().is_ever_pending, deciding)):
@@ -858,6 +876,7 @@ class Survey:
                     return Skipped(sizes, "it is left open", cause=Cause.FEW_VALUES)
                 if until_cut and instance.cut_states():
                     break
+            self.doubt = self.doubt or self._used_up_goal(instance)
             self._large, first = instance.large, instance.space.marks[0]
             if first.before & ~first.after:  # that needs no time
                 self.finest = None

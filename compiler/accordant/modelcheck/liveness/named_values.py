@@ -12,37 +12,37 @@ count them. The state counts as stuck if the largest search that fits into the l
 - has no other views than the search with as many fewer values as one step can name.
 
 That detects a cutoff and does not prove one, so the counterexample states the number of values.
-Where a sum counts the values of a type, views count rows beyond each number that the sum may be
-compared with: the literals, the integers of the state, and the number of its own values.
+Where the size of a set is compared with a literal, or with an integer that no step changes, views
+count rows beyond that number. With any other use of a sum over the type, they count all rows.
 """
 
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Mapping, Sequence
 from typing import Final, Literal, TypeAlias
 
 from accordant.deadline import spend
 from accordant.finite.domains.collections import sorts_inside
 from accordant.finite.steps.priority import event_inputs
 from accordant.finite.structure import Structure, Value
-from accordant.finite.unbounded import (
-    Unbounded,
-    endless_opaque,
-    with_more_sets,
-    with_more_values,
-)
+from accordant.finite.unbounded import endless_opaque, with_more_sets, with_more_values
 from accordant.model.formulas.substitute import bound_variables
 from accordant.model.layout import leaves
 from accordant.model.sorts import SetSort
 from accordant.model.system import Action, Model, Requested
 from accordant.model.term import (
     BOOL,
+    Apply,
+    AtMost,
+    Equal,
+    Ite,
     Join,
     Number,
     Quantified,
     Sort,
     Sum,
+    Symbol,
     Term,
     children,
     subterms,
@@ -50,7 +50,7 @@ from accordant.model.term import (
 )
 from accordant.modelcheck.liveness.calls import call_step, is_late
 from accordant.modelcheck.liveness.picks import orders, with_orders
-from accordant.modelcheck.novelty.values import holding_integers, stored_integers
+from accordant.modelcheck.novelty.values import stored_integers
 
 _MOST_VALUES: Final = 12
 """The most further values of each type."""
@@ -63,6 +63,7 @@ _ROW: Final = 1.5e-5
 
 _Changes: TypeAlias = frozenset[Value]
 _Further: TypeAlias = Mapping[Value, Sort]
+_Goal: TypeAlias = Callable[[Structure], bool]
 _Steps: TypeAlias = Callable[[Structure], Iterable[Structure]]
 
 
@@ -80,19 +81,16 @@ class NamedValues:
         sets = (one for one in model.sorts_of(SetSort) if one.sort in named)
         named.update(*(leaves(one.element) for one in sets))
         self.sorts = sorted(sorts_inside(model, *named) & endless_opaque(model), key=str)
-        sums = (part for term in terms for part in subterms(term) if isinstance(part, Sum | Join))
-        self._is_counted = any(v.sort in self.sorts for one in sums for v in one.variables)
-        numbers = {part for term in terms for part in subterms(term) if isinstance(part, Number)}
-        self._literals = sum(abs(number.value) for number in numbers)
+        changed = {symbol for action in actions for symbol in action.changed}
+        self._thresholds = {t for term in terms for t in _thresholds(term, self.sorts, changed)}
         read = {symbol for term in terms for symbol in symbols_of(term)}
-        self._integers = holding_integers(model, read)
         self._symbols = [one for one in model.symbols if one in read and one.mutable]
         given = (_given(model, action).count(sort) for sort in self.sorts for action in actions)
         self._has_picks = any(symbol.arguments[0] in self.sorts for symbol in orders(model))
         self._named = max((1, *given))
         self._nested = max((1, *(_depth(term, sort) for sort in self.sorts for term in terms)))
 
-    def escapes(self, state: Structure, goal: Unbounded, steps: _Steps) -> tuple[bool | None, int]:
+    def escapes(self, state: Structure, goal: _Goal, steps: _Steps) -> tuple[bool | None, int]:
         """Return whether further values lead to the goal, or None if that is undecided.
 
         The number says with how many of them it was certainly missed.
@@ -116,13 +114,13 @@ class NamedValues:
             is_stuck = is_enough and views[count] == views[count - self._named]
         return False if is_stuck else None, max(0, len(views) - 1)
 
-    def _countable(self, state: Structure) -> int:
+    def _countable(self, state: Structure) -> float:
         """Return how many alike rows a formula can count."""
-        if not self._is_counted:
-            return self._nested
-        stored = map(abs, stored_integers(state, self._integers))
-        own = (len(state.carriers[sort]) for sort in self.sorts)
-        return 1 + max((self._nested, self._literals, *stored, *own))
+        if None in self._thresholds:
+            return float("inf")
+        numbers = stored_integers(state, (t for t in self._thresholds if isinstance(t, Symbol)))
+        numbers.update(t for t in self._thresholds if isinstance(t, int))
+        return max((self._nested, *(1 + abs(number) for number in numbers)))
 
     def _start(self, state: Structure, count: int) -> Structure | None:
         """Return a state with further values; None if it has too many sets.
@@ -134,7 +132,7 @@ class NamedValues:
         return None if more is None else with_orders(model, more)
 
     def _reached(
-        self, start: Structure, further: _Further, goal: Unbounded, steps: _Steps, limit: int
+        self, start: Structure, further: _Further, goal: _Goal, steps: _Steps, limit: int
     ) -> Literal[True] | list[_Changes] | None:
         """Return True at the goal, and else all states up to symmetry; None beyond the limit."""
         reached, seen = [start], {frozenset[Value](): frozenset[Value]()}
@@ -165,7 +163,33 @@ class NamedValues:
         )
 
 
-def _view(changes: _Changes, further: _Further, most: int) -> Hashable:
+def _thresholds(
+    term: Term, sorts: Collection[Sort], changed: Collection[Symbol]
+) -> Iterator[int | Symbol | None]:
+    """Yield the number that each sum over the sorts is compared with; None if that is not known."""
+
+    def is_counting(part: Term) -> bool:
+        return isinstance(part, Sum | Join) and any(v.sort in sorts for v in part.variables)
+
+    if is_counting(term):
+        yield None
+    for whole in (part for part in subterms(term) if any(map(is_counting, children(part)))):
+        other = [part for part in children(whole) if not (is_counting(part) and _is_size(part))]
+        match whole, other:
+            case AtMost() | Equal(), [Number(value=value)]:
+                yield value
+            case AtMost() | Equal(), [Apply(symbol=symbol)] if symbol not in changed:
+                yield symbol
+            case _:
+                yield None
+
+
+def _is_size(term: Term) -> bool:
+    body = term.body if isinstance(term, Sum) else None
+    return isinstance(body, Ite) and (body.then, body.otherwise) == (Number(1), Number(0))
+
+
+def _view(changes: _Changes, further: _Further, most: float) -> Hashable:
     alike = Counter(_renamed(change, further) for change in changes)
     return frozenset((change, min(count, most)) for change, count in alike.items())
 

@@ -19,7 +19,8 @@ truncates ordered types, so a state is stuck only if it stays so with any number
 If that cannot be decided, the verdict is unknown. So it is if a state of any instance or of the
 deep search misses F with several further values, and is not shown to be stuck.
 Nor is a state stuck if a step from it leaves the instance's ranges, or if other integers, lists or
-maps as inputs might help.
+maps as inputs might help. The claim does not pass if F holds in a state only for lack of a further
+opaque value (see `used_up`).
 
 A property that holds is checked again with lost messages (see `loss`). That can only add a warning.
 
@@ -40,7 +41,7 @@ from accordant.finite.domains.integers import inputs, setting_values
 from accordant.finite.domains.links import compacted, observed
 from accordant.finite.domains.settings import settled_inputs
 from accordant.finite.evaluate import evaluate
-from accordant.finite.runs.sweeps import swept_above
+from accordant.finite.runs.sweeps import sweeps
 from accordant.finite.steps.priority import HandlerPriority, after_questions, event_inputs
 from accordant.finite.steps.stepping import Change
 from accordant.finite.steps.successors import (
@@ -78,6 +79,7 @@ from accordant.modelcheck.liveness.named_values import NamedValues
 from accordant.modelcheck.liveness.picks import orders, other_pick, with_orders
 from accordant.modelcheck.liveness.refusals import Refusal, placed
 from accordant.modelcheck.liveness.state_graph import EXPANSION
+from accordant.modelcheck.liveness.used_up import UsedUp
 from accordant.modelcheck.untimed import untimed
 from accordant.verdict import (
     Cause,
@@ -274,7 +276,7 @@ class _Reachability(Survey):
 
     def conclude(self) -> Unknown | None:
         if self.deciding:
-            return self.doubt
+            return None
         if self.tested.isdisjoint(self.explored):
             return self.untested("the formula holds in every state")
         return Unknown(
@@ -295,14 +297,14 @@ class _Reachability(Survey):
         space.spread(good, instance.cut_states())
         space.spread(good, range(instance.partial))
         holding = [state for state, mark in enumerate(space.marks) if mark.before]
-        if not speaks_of_all(self.model, self.possibility.formula):
+        if not (self._used_up.sorts or speaks_of_all(self.model, self.possibility.formula)):
             space.spread(good, holding)
         # The last states first: what helps them helps the many that lead to them.
         for state in (state for state in reversed(holding) if not good[state]):
             self.deadline.check(EXPANSION)
             self._effort -= 1
             self._undecided += self._effort < 0
-            if self._effort < 0 or self.certainly(instance.state(self.model, state)):
+            if self._effort < 0 or self._is_goal(instance.state(self.model, state)):
                 space.spread(good, [state])
         last = len(good)
         while (last := good.rfind(0, 0, last)) >= 0:
@@ -310,6 +312,13 @@ class _Reachability(Survey):
                 earlier = (s for s in range(last) if not good[s])
                 return next((s for s in earlier if self._is_stuck(instance, s, good)), last)
         return None
+
+    def _is_goal(self, state: Structure) -> bool:
+        """Whether the formula holds. If a further opaque value may undo that, note the doubt."""
+        if not self.certainly(state):
+            return False
+        self.doubt = self.doubt or self._used_up.doubt(state)
+        return True
 
     def _is_stuck(self, instance: Instance, state: int, good: bytearray) -> bool:
         """Whether more values do not help; else mark the state as good."""
@@ -343,7 +352,7 @@ class _Reachability(Survey):
         were_added = {value.sort for value in self._in_use}.issuperset(self.named.sorts)
         if escapes or not self.named.sorts or (escapes is None and were_added):
             return escapes
-        with_named, tried = self.named.escapes(more, self.certainly, self._successors)
+        with_named, tried = self.named.escapes(more, self._is_goal, self._successors)
         self._further = tried
         self._is_suspect = tried >= _SUSPECT and (self._is_suspect or escapes is False)
         return escapes if with_named is False else with_named
@@ -384,7 +393,7 @@ class _Reachability(Survey):
         reached = [(start, NOTHING)]
         lacks_values = False
         for state, used in reached:
-            if self.certainly(state) is True:
+            if self._is_goal(state):
                 return True
             lacks_values = lacks_values or not (
                 self.spare.suffice(used, state, first) and self._can_draw(state)
@@ -452,6 +461,10 @@ class _Reachability(Survey):
         return Unbounded(self.model, self.possibility.formula, more_opaque=False)
 
     @cached_property
+    def _used_up(self) -> UsedUp:
+        return UsedUp(self.model, self.possibility.formula)
+
+    @cached_property
     def named(self) -> NamedValues:
         """The opaque values that callers can name on the paths to the formula."""
         rivals = (rival for one in self.contributing for rival in self.priority.earlier[one.name])
@@ -498,7 +511,7 @@ class _Reachability(Survey):
 
         A state does not show what that ghost is at the values that the instance lacks.
         """
-        swept = swept_above(self.model)
+        swept = frozenset(sweeps(self.model))
         terms = [self.possibility.formula]
         for action in self.helping:
             terms += [action.guard, *(content.formula for content in action.contents)]
