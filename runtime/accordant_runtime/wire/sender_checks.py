@@ -30,13 +30,15 @@ class SenderCheck:
         self._roles = roles
         self._own = own
         self._names = dict(enumerate(module.MESSAGES, FIRST_MESSAGE))
-        # A peer's outbox may still have what it sent in an earlier version.
+        # A peer's outbox may still have what it sent in an earlier version, if that had its role.
         versions = [
             module,
             *(upgrade.old for upgrade in other_versions(module).values() if links(module)),
         ]
         self.kinds = {
-            peer: frozenset().union(*(self._kinds(version.SENDS[role]) for version in versions))
+            peer: frozenset().union(
+                *(self._kinds(version.SENDS[role]) for version in versions if role in version.ROLES)
+            )
             for peer, role in roles.items()
         }
 

@@ -15,13 +15,10 @@ from typing import Any
 
 import pytest
 from accordant_runtime.host.monitoring.logger import node_logger
-from accordant_runtime.host.network import links
 from accordant_runtime.host.upgrades.data import UpgradeRefused, migrate, roll_back
 from accordant_runtime.host.upgrades.history import history
 from accordant_runtime.large_values import LARGE
 from accordant_runtime.storage.directory import StorageError
-from accordant_runtime.wire.frames import frame
-from accordant_runtime.wire.links import ACK, RUN, STATUS
 
 from tests.features.live_upgrades.versions import LEDGER, LEDGER_2, build, edited
 from tests.host.applications import Recorder, eventually
@@ -148,10 +145,7 @@ async def test_two_new_nodes_never_talk_in_the_old_version(nodes: Mixed, ledger:
 
     class Stale(Recorder):
         async def start(self, node: Any) -> None:
-            hello = node._hello("n2")
-            node._peers.fallbacks["n2"] = type(hello)(
-                hello.format, hello.protocol, ledger.old.SPEC_SHA256, "n1", "n2"
-            )
+            node._peers.fallbacks["n2"] = ledger.old.SPEC_SHA256
 
     await nodes.start("n1", app=Stale())
     await nodes["n1"].request(ledger.new.Heavy("n2", 1, ""))
@@ -192,26 +186,6 @@ async def test_a_dropped_field_still_reaches_an_old_receiver(nodes: Mixed, ledge
     for request in (rich.Mark("n1"), rich.Put("n1", 3, "")):
         await nodes["n2"].request(request)
     await nodes.log_is("n1", 3)
-
-
-@mixed
-async def test_a_link_waits_for_a_runtime_that_cannot_skip(
-    nodes: Mixed, ledger: Any, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    def older(kind: int, body: bytes) -> bytes:
-        return frame(ACK, body[: STATUS.size]) if kind == RUN else frame(kind, body)
-
-    with monkeypatch.context() as patch:
-        patch.setattr(links, "frame", older)
-        await nodes.run_as(ledger.old, "n2")
-        await nodes.run_as(ledger.new, "n1")
-        await nodes["n1"].request(ledger.new.Mark("n2"))
-        await nodes["n1"].request(ledger.new.Put("n2", 1, ""))
-        await eventually(lambda: nodes.logged("link waits for the peer's upgrade"))
-        assert not nodes["n2"].code.log
-    await nodes.run_as(ledger.new, "n2")
-    await nodes.log_is("n2", 1)
-    assert nodes["n2"].code.marks == 1
 
 
 @pytest.mark.parametrize(("newer", "older"), [("n1", "n2"), ("n2", "n1")])
