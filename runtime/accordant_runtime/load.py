@@ -197,12 +197,13 @@ def _execute(name: str, file: Path) -> ModuleType:
 def conformance(module: ModuleType) -> tuple[str, ...]:
     """Return what is missing for `module` to keep the contract; empty if it keeps it."""
     names = vars(module)
-    if (found := format_of(names)) == 0:
+    found = format_of(names)
+    if found == 0 and "SPEC" in names:  # without that, no version has built it
         file = locate(module)
-        spec = os.path.normpath(file.parent / str(names.get("SPEC", "SPEC.accord")))
+        spec = os.path.normpath(file.parent / str(names["SPEC"]))
         command = shlex.join(["accordant", "build", spec, "--output", str(file.parent)])
         return (f"was built by an Accordant older than 0.9.0; run `{command}`",)
-    if found != FORMAT:
+    if found not in (0, FORMAT):
         return (f"has the format {found}, and this runtime only {FORMAT}; install a newer one",)
     required = *SCALARS, *CLASSES, *TABLES, *SETS
     problems = [f"has no `{name}`" for name in required if name not in names]
