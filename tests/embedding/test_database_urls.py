@@ -209,12 +209,13 @@ def test_forms_for_sqlite(tmp_path):
         ):
             node.submit(jobs.Enqueue("job"), connection)
     assert [path.name for path in tmp_path.glob("*.db")] == [file.name]
+    (empty := tmp_path / "empty").mkdir()  # beside `file`, any new path is refused
     for place, advice in [
         (f"sqlite:///{file}?nolock=1", "without the option `nolock`"),
         (sqlalchemy.make_url("sqlite://"), "in memory"),
         ("sqlite:///%3Amemory%3A", "in memory"),
         ({"ENGINE": "django.db.backends.sqlite3", "NAME": f"file:{file}"}, "the option `uri`"),
-        (f"sqlite:///{tmp_path}/{'n' * 250}.db", "too long.*shorter"),
+        (f"sqlite:///{empty}/{'n' * 250}.db", "too long.*shorter"),
         (f"sqlite:///{tmp_path}/{'n' * 300}/a.db", "too long"),
         (DJANGO | {"ENGINE": "django.db.backends.mysql"}, "its URL should be one of"),
     ]:

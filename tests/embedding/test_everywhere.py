@@ -75,7 +75,7 @@ def test_drivers_with_an_imported_module(accordant, imported):
 
 def test_a_host_with_constants_from_the_file_and_from_python(tmp_path):
     file = cluster_file(tmp_path, M, {})
-    file.write_text(file.read_text().replace('"common" = ', '"common" = { all = [1] } # '))
+    file.write_text(file.read_text().replace("common = ", "common = { all = [1] } # "))
     config = read_config(file)
     front = replace(config.nodes["f1"], constants={"own": Line("own")})
     config = replace(config, nodes={**config.nodes, "f1": front})

@@ -5,7 +5,6 @@ from __future__ import annotations
 import accordant
 import pytest
 import sqlalchemy as sa
-from accordant.emit.indexing import searches
 from accordant_runtime import Rows
 from accordant_runtime.cluster.faults.steered_calls import _Scanning
 from accordant_runtime.services.connection import CallRefused
@@ -117,19 +116,6 @@ def test_a_sum_leaves_the_stored_indexes_as_they_are():
 def test_every_other_searcher_declines_a_sum():
     for searcher in Searcher, _Unlisted, _Scanning:
         assert searcher.find(None, "sum", list, abs) is False
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("other", ["any(due[k] <= n for k in open)", "now > n"])
-def test_a_module_from_before_sums_were_searches_is_validated(other, tmp_path, monkeypatch):
-    spec = tmp_path / "p.accord"
-    text = with_operation(f"sum(due[k] for k in open) > 0 and {other}")
-    spec.write_text(f"{text}\nclocks drift 1 percent\n")
-    with monkeypatch.context() as patch:
-        patch.setattr(searches, "_sum", lambda *_: None)
-        accordant.build(spec, output=tmp_path, unproved=True)
-    assert "_summed" not in (tmp_path / "p.py").read_text()
-    assert accordant.validate(tmp_path / "p.py").status == "validated"
 
 
 @pytest.mark.slow

@@ -5,6 +5,7 @@ import pytest
 from accordant_runtime.sharded import Store, UsageError
 from accordant_runtime.sharded.urls import Urls
 
+from tests.command.running import run
 from tests.servers import postgresql
 
 
@@ -27,6 +28,18 @@ def test_groups_on_the_directorys_server_are_recognized():
     urls = Urls("postgresql://ada:secret@db:5432/directory", {})
     assert urls.is_with_directory("postgresql+psycopg://bob@DB/a?sslmode=require")
     assert not urls.is_with_directory("postgresql://ada@db:5433/directory")
+
+
+@pytest.mark.ci
+def test_the_command_puts_no_group_into_a_file_that_other_machines_cannot_reach(tmp_path):
+    server = postgresql.shared()
+    store = "store", "--data", tmp_path, "--directory", server.database(), "--slots", "2"
+    assert run(*store, "add", "a").code == 0
+    refusal = run(*store, "add", "b")
+    assert refusal.code == 2
+    assert "give a URL: `add b URL`" in refusal.err
+    assert list(tmp_path.glob("*.db")) == []
+    assert run(*store, "add", "b", server.database()).out == "moved 1 of 2 slots\n"
 
 
 @pytest.mark.slow

@@ -179,7 +179,7 @@ def _record_audit(
     *,
     is_created: bool,
 ) -> None:
-    """Store the digest of a state. In SQLite, a node's connection would turn WAL on."""
+    """Store the digest of a state, without opening the database as a node does."""
     declaration = reading.provisional
     own = table_name(declaration)
     if not is_created and (migrated_tables(tables) or not is_waived(tables, "models")):

@@ -46,7 +46,7 @@ def _connection(library: Library, file: str) -> sqlite3.Connection | None:
             connection.isolation_level = None
             connection.row_factory = None
             connection.text_factory = str
-            # The node would put the other files into WAL mode too, and lock them in each call.
+            # The node would lock the other files too, in each call.
             for _, name, _ in connection.execute("PRAGMA database_list").fetchall():
                 if name not in ("main", "temp"):
                     connection.execute("DETACH ?", [name])
