@@ -11,6 +11,7 @@ import accordant
 import pytest
 from accordant.modelcheck.instances import thresholds
 from accordant.modelcheck.linearizability import check as linearizability
+from accordant.modelcheck.linearizability.long_histories import LongHistories
 
 from tests.command.running import ROOT, run
 
@@ -40,6 +41,7 @@ def within_thresholds(monkeypatch, tmp_path):
     monkeypatch.setenv("ACCORDANT_CACHE", str(tmp_path / "own cache"))
     monkeypatch.setattr(thresholds, "beyond_thresholds", lambda *_: {})
     monkeypatch.setattr(linearizability, "_DEEP_WORK", 0.0)
+    monkeypatch.setattr(LongHistories, "violation", lambda _: None)
 
 
 PARAMETER = spec("parameter_least_only")
