@@ -84,6 +84,8 @@ def test_each_stored_format_is_listed_with_its_newest_version():
             for constant, key in FORMAT_CONSTANT.findall(text):
                 newest[path] = max(int(constant or key), newest.get(path, 0))
     del newest[NAMES["accordant.document.common"]]  # the schema of reports
+    bundled = {newest.pop(path) for path in list(newest) if path.parts[0] == "generated"}
+    assert bundled == {newest[NAMES["accordant_runtime.contract"]]}
     for name, version, places in rows("stored-formats"):
         paths = [Path(link.removeprefix("../")) for link in LINK.findall(places)]
         assert max(newest.pop(path) for path in paths) == int(version), name
