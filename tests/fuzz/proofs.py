@@ -33,7 +33,7 @@ from accordant.upgrade import Composed
 from accordant.verdict import Obligation, ObligationResult, Report
 
 from tests.fuzz.walks import Key
-from tests.prove.both import solve_both
+from tests.prove.both import solve_apart, solve_both
 
 OPTIONS = VerifyOptions(search=False, instances=False, vacuity=False)
 
@@ -82,7 +82,7 @@ def hasty(seed: int, refuted: Collection[Key] = ()) -> Iterator[None]:
         patch.object(Prover, "prove", briefly),
         patch.object(Engines, "run", in_turn),
         patch.object(Houdini, "_failures", failures),
-        patch.object(houdini, "solve", solve_both),
+        patch.object(houdini, "solve", solve_apart),
         patch("accordant.prove.solve._BRIEF_WORK", math.inf),
     ):
         yield

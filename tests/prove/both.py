@@ -14,12 +14,18 @@ from accordant.verdict import Proved
 
 def solve_both(work, effort="high", cache=None, **stopping):
     """Return the prover's answers, and the light encoding's proofs where the prover has none."""
+    return solve_apart(work, Resources(cache=cache), Strategy(effort=effort), Stopping(**stopping))
+
+
+def solve_apart(work, resources, strategy, stopping, on_result=None):
+    """`solve_both` with the parameters of `solve`, to take its place."""
     usable = {one.name for one in work.properties}
     answers = solve(
         work,
-        resources=Resources(cache=cache),
-        strategy=Strategy(effort=effort, light=False),
-        stopping=Stopping(**stopping),
+        resources=resources,
+        strategy=replace(strategy, light=False),
+        stopping=stopping,
+        on_result=on_result,
     )
     for position, answer in enumerate(answers):
         status, core = work.light.prove(answer.goal, usable, Deadline(None))
