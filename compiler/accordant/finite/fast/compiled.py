@@ -1,8 +1,7 @@
-"""The fast evaluator: terms compiled to Python functions, with quantifiers as nested-loop joins.
+"""The fast evaluator: the plans of terms (see `plans`) as Python functions.
 
-A quantifier becomes a function that searches the rows of its relations for a witness or
-counterexample, in the order that `joins` plans. Symbols, sorts and constants are passed beside the
-generated text, never in it. Tests compare the results with `evaluate` on random formulas.
+Symbols, sorts and constants are passed beside the generated text, never in it. Tests compare the
+results with `evaluate` on random formulas.
 """
 
 from __future__ import annotations
@@ -13,25 +12,18 @@ from typing import Any, assert_never
 
 from accordant.finite.domains.collections import collection_sorts
 from accordant.finite.domains.integers import is_keyed, lookup
-from accordant.finite.fast.bounds import contributes
-from accordant.finite.fast.candidates import Candidates, operation_text
+from accordant.finite.fast.candidates import Source
+from accordant.finite.fast.collections_text import operation_text, values_text
 from accordant.finite.fast.counted_quorums import count_text, is_counted
 from accordant.finite.fast.indexes import Indexes
 from accordant.finite.fast.joins import (
     INFINITE,
-    Assign,
     Conjunct,
-    Elements,
-    Members,
     Others,
     Planner,
     Rows,
-    Split,
-    components,
-    cost_of_test,
-    open_conjuncts,
 )
-from accordant.finite.fast.normal_form import Normalizer, support, supported
+from accordant.finite.fast.plans import Pattern, Plan, Search
 from accordant.finite.operations import join, members
 from accordant.finite.structure import Structure, Value
 from accordant.model.system import Model
@@ -63,12 +55,6 @@ from accordant.model.term import (
     python_operation,
     symbols_of,
 )
-
-_MAX_SPLITS = 4
-"""How often one search may be divided by disjuncts; the code grows with each."""
-
-_MAX_WIDE_SPLITS = 24
-"""The same where the alternative is to try all values of a row, which can be millions."""
 
 _MAX_LOOPS = 16
 """The most nested loops in one function; Python allows 20."""
@@ -120,55 +106,10 @@ def known_sizes(model: Model) -> dict[Sort, int]:
     return enum_sizes(model) | dict.fromkeys(collection_sorts(model), INFINITE)
 
 
-@dataclass(frozen=True, slots=True)
-class Determined:
-    """Variables that are the one row of which `formula` holds, or anything if there is none.
-
-    In a search they take the first elements of their carriers if there is no row.
-    """
-
-    variables: tuple[Var, ...]
-    formula: Term
-    inputs: frozenset[Var]
-
-
-@dataclass(slots=True)
-class _Search:
-    """The state of the code generator at one point of a search.
-
-    `outputs` are the variables that `leaf`, the code at a solution, needs. `fail` leaves the
-    present point without a solution. `locked` may be bound through `determined` alone. `present`:
-    see `Planner.choose`. `loops` are open in the function that is written; `end` is how it ends
-    without a solution, None if it continues to all of them.
-    """
-
-    pending: list[Conjunct]
-    unbound: list[Var]
-    bound: set[Var]
-    outputs: frozenset[Var]
-    leaf: Callable[[], list[str]]
-    fail: str
-    lines: list[str]
-    indent: int
-    splits: int = 0
-    determined: list[Determined] = field(default_factory=list)
-    locked: frozenset[Var] = frozenset()
-    present: Term | None = None
-    loops: int = 0
-    end: str | None = None
-
-    def emit(self, line: str) -> None:
-        self.lines.append("    " * self.indent + line)
-
-    def loop(self, line: str) -> None:
-        self.emit(line)
-        self.indent += 1
-        self.loops += 1
-        self.fail = "continue"
-
-
-class Program:
+class Program(Plan):
     """A Python function under construction. `lines` follow its prologue and helper functions."""
+
+    once = "for _ in ONCE:"
 
     def __init__(
         self,
@@ -177,24 +118,13 @@ class Program:
         sizes: Mapping[Sort, int],
         planner: Planner | None = None,
     ) -> None:
-        self._planner = planner or Planner(sizes)
-        self.normalizer = Normalizer(counting=True, computed=self._planner.computed)
-        self.lines: list[str] = []
+        super().__init__(parameters, sizes, planner)
         self.namespace: dict[str, object] = {"NOTHING": (), "ONCE": (None,)}
-        self.idle: dict[Var, Var] = {}  # variables that matter only where another one is true
-        self.scanned: set[Var] = set()  # variables that take every value of their carrier
-        self.integers = Candidates(self, self._planner.computed)
         self.yields = False  # whether the leaves of `collect` make the function a generator
         self._indexes = indexes
-        self._parameters = tuple(parameters)
         self._prologue: list[str] = []
         self._functions: list[str] = []
         self._fetched: dict[object, str] = {}
-        self._names: dict[Var, str] = {}
-        self._searches: dict[object, str] = {}  # the cases of a split share the searches in them
-        self._numbers = 0
-        for parameter in self._parameters:
-            self.name(parameter)
 
     def build(self) -> tuple[str, Callable[..., Any]]:
         """Return the text and the function; the latter takes a structure and the parameters."""
@@ -214,10 +144,6 @@ class Program:
         return text, function
 
     # --- what is fetched from the structure ---------------------------------------------
-
-    def name(self, variable: Var) -> str:
-        """Return the Python name of a variable."""
-        return self._names.setdefault(variable, f"v{len(self._names)}")
 
     def constant(self, value: object) -> str:
         """Return a name for any object."""
@@ -273,10 +199,6 @@ class Program:
             self._prologue.append(f"{name} = {code(self.constant(value))}")
             self._fetched[key] = name
         return self._fetched[key]
-
-    def _fresh(self, letter: str) -> str:
-        self._numbers += 1
-        return f"{letter}{self._numbers}"
 
     # --- terms whose variables are bound ------------------------------------------------
 
@@ -337,23 +259,13 @@ class Program:
 
     def _bodies(self, term: Sum | Join) -> str:
         """Return Python for the bodies by their variables: a dict, as a search may repeat one."""
-        name, free = self._fresh("q"), sorted(free_variables(term), key=lambda v: v.name)
-        call = f"{name}({', '.join(self._names[variable] for variable in free)})"
-        summand = supported(term.body)
-        self.integers.also_in(term.variables, term.body)
-        self.integers.relevant |= dict.fromkeys(term.variables, contributes(summand))
 
-        def leaf() -> list[str]:
-            return [f"yield {self._row(term.variables)}, {self.expression(summand)}"]
+        def leaf(summand: Term) -> str:
+            return f"yield {self._row(term.variables)}, {self.expression(summand)}"
 
-        pending, unbound = open_conjuncts([support(term.body)], term.variables, self.normalizer)
-        lines, outputs = [f"def {call}:", "    for _ in ONCE:"], frozenset(term.variables)
         yields, self.yields = self.yields, True
-        self.search(
-            _Search(pending, unbound, set(free), outputs, leaf, "continue", lines, 2, loops=1)
-        )
+        call = self._define(*self._summands(term, leaf))
         self.yields = yields
-        self._functions.extend(lines)
         return f"dict({call})"
 
     def _count(self, term: Apply) -> str:
@@ -370,41 +282,6 @@ class Program:
 
     def _row(self, arguments: Iterable[Term]) -> str:
         return "(" + "".join(f"{self.expression(argument)}, " for argument in arguments) + ")"
-
-    def _tests(self, operands: Iterable[Term]) -> list[str]:
-        return [self.expression(operand) for operand in sorted(operands, key=cost_of_test)]
-
-    def _exists(self, variables: Sequence[Var], terms: Sequence[Term]) -> str:
-        """Return Python for `exists variables. terms`, of which the other variables are bound."""
-        if (key := (tuple(variables), tuple(terms))) in self._searches:
-            return self._searches[key]
-        pending, unbound = open_conjuncts(terms, variables, self.normalizer)
-        free = sorted(
-            frozenset().union(*(c.free for c in pending)) - set(unbound), key=lambda v: v.name
-        )
-        self._searches[key] = self._some_row(pending, unbound) or self._search_function(
-            free, pending, unbound, frozenset(), lambda: ["return True"], "return False"
-        )
-        return self._searches[key]
-
-    def _search_function(
-        self,
-        arguments: Sequence[Var],
-        pending: list[Conjunct],
-        unbound: list[Var],
-        outputs: frozenset[Var],
-        leaf: Callable[[], list[str]],
-        fail: str,
-    ) -> str:
-        """Write a search as a function of `arguments` and return a call of it."""
-        name = self._fresh("q")
-        names = ", ".join(self._names[variable] for variable in arguments)
-        lines = [f"def {name}({names}):"]
-        self.search(
-            _Search(pending, unbound, set(arguments), outputs, leaf, fail, lines, 1, end=fail)
-        )
-        self._functions.extend([*lines, f"    {fail}"])
-        return f"{name}({names})"
 
     def _some_row(self, pending: Sequence[Conjunct], unbound: Sequence[Var]) -> str | None:
         """Return a plain look-up if the search asks only whether a relation has a row."""
@@ -428,101 +305,9 @@ class Program:
 
     # --- searches -----------------------------------------------------------------------
 
-    def collect(
-        self,
-        variables: Sequence[Var],
-        terms: Sequence[Term],
-        bound: Iterable[Var],
-        leaf: Callable[[], list[str]],
-        determined: Sequence[Determined] = (),
-        present: Term | None = None,
-    ) -> None:
-        """Add code that runs `leaf` at least once for every solution for `variables`.
-
-        `terms`, in normal form, may mention `variables` and `bound`; so may the code of `leaf`.
-        `present` is one of them that holds of few rows; see `Planner.choose`.
-        """
-        self.integers.in_range.update(variables)
-        pending, unbound = open_conjuncts(terms, variables, self.normalizer)
-        search = _Search(
-            pending,
-            unbound,
-            set(bound),
-            frozenset(variables),
-            leaf,
-            "continue",
-            self.lines,
-            1,
-            determined=list(determined),
-            locked=frozenset(v for d in determined for v in d.variables),
-            present=present,
-            loops=1,
-        )
-        self.lines.append("for _ in ONCE:")
-        self.search(search)
-
-    def search(self, search: _Search) -> None:
-        """Write the code of a search from the present point on."""
-        while True:
-            if search.loops >= _MAX_LOOPS:
-                self._continue_in_function(search)
-                return
-            self._test_ready(search)
-            if self._bind_determined(search):
-                continue
-            search.unbound = [
-                v
-                for v in search.unbound
-                if v in search.outputs or any(v in c.free for c in search.pending)
-            ]
-            if self._separate(search):
-                continue
-            if not search.unbound:
-                for line in search.leaf():
-                    search.emit(line)
-                return
-            free = [v for v in search.unbound if v not in search.locked]
-            binder = self._planner.choose(
-                search.pending,
-                free,
-                search.bound,
-                search.splits < _MAX_SPLITS,
-                search.present,
-            )
-            if isinstance(binder, Elements) and _MAX_SPLITS <= search.splits < _MAX_WIDE_SPLITS:
-                binder = self._planner.wide_split(search.pending, free, search.bound) or binder
-            match binder:
-                case Assign(conjunct=conjunct, variable=variable, value=value):
-                    search.pending.remove(conjunct)
-                    search.emit(f"{self.name(variable)} = {self.expression(value)}")
-                    self._bind(search, variable)
-                case Rows():
-                    self._rows(search, binder)
-                case Others():
-                    self._others(search, binder)
-                case Members():
-                    self._members(search, binder)
-                case Elements(variable=variable):
-                    if variable.sort in self.integers.computed:
-                        terms = [c.term for c in search.pending]
-                        read = [d.formula for d in search.determined]
-                        elements = self.integers.of(variable, terms, search.bound, read)
-                    else:
-                        elements = self.carrier(variable.sort)
-                        self.scanned.add(variable)
-                    if self.idle.get(variable) in search.bound:
-                        flag = self.name(self.idle[variable])
-                        elements = f"({elements} if {flag} else {elements}[:1])"
-                    search.loop(f"for {self.name(variable)} in {elements}:")
-                    self._bind(search, variable)
-                case Split(conjunct=conjunct, disjuncts=disjuncts):
-                    self._split(search, conjunct, disjuncts)
-                    return
-                case _:
-                    assert_never(binder)
-
-    def _continue_in_function(self, search: _Search) -> None:
-        """Write the rest of a search as a function of the variables bound so far."""
+    def _continues_elsewhere(self, search: Search) -> bool:
+        if search.loops < _MAX_LOOPS:
+            return False
         name = self._fresh("q")
         arguments = ", ".join(sorted(self.name(variable) for variable in search.bound))
         call, end = f"{name}({arguments})", search.end
@@ -534,170 +319,81 @@ class Program:
         else:
             rest = replace(search, lines=lines, indent=1, loops=0, fail=end)
             search.emit(f"found = {call}")
-            search.emit("if found is not None and found is not False:")
+            search.emit("if found is not False:")
             search.emit("    return found")
         self.search(rest)
         self._functions.extend([*lines, f"    {end or 'return None'}"])
-
-    def _bind(self, search: _Search, variable: Var) -> None:
-        search.unbound.remove(variable)
-        search.bound.add(variable)
-
-    def _test_ready(self, search: _Search) -> None:
-        ready = [c.term for c in search.pending if c.free <= search.bound]
-        if ready:
-            search.pending = [c for c in search.pending if not c.free <= search.bound]
-            search.emit(f"if not ({' and '.join(self._tests(ready))}):")
-            search.emit(f"    {search.fail}")
-
-    def _bind_determined(self, search: _Search) -> bool:
-        for determined in search.determined:
-            if determined.inputs <= search.bound:
-                break
-        else:
-            return False
-        search.determined.remove(determined)
-        variables = determined.variables
-        row = self._first(determined)
-        names = "".join(f"{self.name(v)}, " for v in variables)
-        search.emit(f"row = {row}")
-        if all(v in search.bound for v in variables):
-            search.emit(f"if row is not None and row != ({names}):")
-            search.emit(f"    {search.fail}")
-            return True
-        firsts = "".join(
-            f"{self.name(v) if v in search.bound else self.carrier(v.sort) + '[0]'}, "
-            for v in variables
-        )
-        known = [i for i, v in enumerate(variables) if v in search.bound]
-        if known:
-            test = " or ".join(f"row[{i}] != {self.name(variables[i])}" for i in known)
-            search.emit(f"if row is not None and ({test}):")
-            search.emit(f"    {search.fail}")
-        search.emit(f"({names}) = ({firsts}) if row is None else row")
-        for variable in variables:
-            if variable not in search.bound:
-                self._bind(search, variable)
         return True
 
-    def _first(self, determined: Determined) -> str:
-        """Return Python for the first row of which the formula holds, or None."""
-        row = determined.variables
-        pending, unbound = open_conjuncts((determined.formula,), row, self.normalizer)
-        return self._search_function(
-            sorted(determined.inputs, key=lambda v: v.name),
-            pending,
-            unbound,
-            frozenset(row),
-            lambda: [f"return {self._row(row)}"],
-            "return None",
-        )
+    def new_list(self, number: int) -> str:
+        """See `Plan`."""
+        return f"l{number} = []"
 
-    def _separate(self, search: _Search) -> bool:
-        """Turn each connected component without outputs into a separate existence test."""
-        groups = components(search.pending, set(search.unbound))
-        apart = [
-            (conjuncts, variables)
-            for conjuncts, variables in groups
-            if not search.outputs & set(variables)
-        ]
-        # A search for one solution continues with a single group where it stands.
-        if not apart or (not search.outputs and len(groups) == 1):
-            return False
-        for conjuncts, variables in apart:
-            for conjunct in conjuncts:
-                search.pending.remove(conjunct)
-            search.unbound = [v for v in search.unbound if v not in variables]
-            test = self._exists(variables, [c.term for c in conjuncts])
-            search.emit(f"if not {test}:")
-            search.emit(f"    {search.fail}")
-        return True
+    def append(self, number: int, row: Sequence[Term], value: Term | None = None) -> str:
+        """See `Plan`."""
+        if value is None:
+            return f"l{number}.append({self._row(row)})"
+        return f"l{number}.append(({self._row(row)}, {self.expression(value)}))"
 
-    def _others(self, search: _Search, others: Others) -> None:
-        """Loop over a function's rows grouped by value, skipping the excluded value at once."""
-        search.pending.remove(others.conjunct)
-        table = self.index(others.symbol, (*others.keys, len(others.columns)))
-        key, rows = self._fresh("k"), self._fresh("b")
-        search.loop(f"for {key}, {rows} in {table}.items():")
-        wanted = [self.expression(others.columns[i]) for i in others.keys]
-        tests = [f"{key}[{i}] != {value}" for i, value in enumerate(wanted)]
-        found = f"{key}[-1]" if wanted else key
-        search.emit(f"if {' or '.join([f'{found} == {self.expression(others.value)}', *tests])}:")
-        search.emit("    continue")
-        names = []
-        for i, column in enumerate(others.columns):
-            assert isinstance(column, Var)
-            names.append(self.name(column) if i in others.targets else "_")
-            if i in others.targets:
-                self._bind(search, column)
-        search.loop(f"for ({', '.join(names)}, _) in {rows}:")
+    def _define(self, arguments: Sequence[Var], lines: Sequence[str]) -> str:
+        call = f"{self._fresh('q')}({', '.join(self._names[v] for v in arguments)})"
+        self._functions.extend([f"def {call}:", *lines])
+        return call
 
-    def _members(self, search: _Search, found: Members) -> None:
-        row, tests = self._fresh("w"), []
-        search.loop(f"for {row} in {self.constant(members)}({self.expression(found.whole)}):")
-        for i, column in enumerate(found.columns):
-            if isinstance(column, Var) and column in search.unbound and column not in search.locked:
-                search.emit(f"{self.name(column)} = {row}[{i}]")
-                self._bind(search, column)
-            elif free_variables(column) <= search.bound:
-                tests.append(f"{row}[{i}] != {self.expression(column)}")
-        if tests:
-            search.emit(f"if {' or '.join(tests)}: continue")
-        if found.complete:
-            search.pending.remove(found.conjunct)
+    def _require(self, search: Search, tests: Sequence[str]) -> None:
+        search.emit(f"if not ({' and '.join(tests)}):")
+        search.emit(f"    {search.fail}")
 
-    def _rows(self, search: _Search, rows: Rows) -> None:
-        if rows.complete:
-            search.pending.remove(rows.conjunct)
-        pattern: list[str] = []
-        again: list[str] = []
-        for i, column in enumerate(rows.columns):
-            if i not in rows.targets:
-                pattern.append("_")
-                continue
-            assert isinstance(column, Var)
-            if column in search.bound:
-                copy = self._fresh("w")
-                again.append(f"{copy} != {self.name(column)}")
-                pattern.append(copy)
-            else:
-                pattern.append(self.name(column))
-                self._bind(search, column)
-        symbol = rows.symbol
-        target = "(" + "".join(f"{part}, " for part in pattern) + ")"
+    def _each_value(self, search: Search, variable: Var, source: Source, flag: Var | None) -> None:
+        elements = values_text(self, source)
+        if flag is not None:
+            elements = f"({elements} if {self.name(flag)} else {elements}[:1])"
+        search.loop(f"for {self.name(variable)} in {elements}:")
+
+    def _each_row(self, search: Search, rows: Rows, pattern: Pattern) -> None:
+        symbol, target = rows.symbol, _target(pattern)
         if rows.keys:
             key = self._index_key(rows.columns, rows.keys)
             source = f"{self.index(symbol, rows.keys)}.get({key}, NOTHING)"
         elif symbol.result == BOOL:
             source = self.relation(symbol)
         else:
-            target = "((" + "".join(f"{part}, " for part in pattern[:-1]) + f"), {pattern[-1]})"
+            target = _target((_target(pattern[:-1]), pattern[-1]))
             source = f"{self.function(symbol)}.items()"
         search.loop(f"for {target} in {source}:")
-        if again:
-            search.emit(f"if {' or '.join(again)}:")
-            search.emit("    continue")
 
-    def _split(self, search: _Search, conjunct: Conjunct, disjuncts: Sequence[Term]) -> None:
-        rest = [c for c in search.pending if c is not conjunct]
-        for disjunct in disjuncts:
-            pending, unbound = open_conjuncts((disjunct,), search.unbound, self.normalizer)
-            search.emit("for _ in ONCE:")
-            self.search(
-                _Search(
-                    [*pending, *rest],
-                    unbound,
-                    set(search.bound),
-                    search.outputs,
-                    search.leaf,
-                    "continue",
-                    search.lines,
-                    search.indent + 1,
-                    search.splits + bool(rest),  # only repeated conjuncts multiply the code
-                    list(search.determined),
-                    search.locked,
-                    search.present,
-                    search.loops + 1,
-                    search.end,
-                )
-            )
+    def _each_other(self, search: Search, others: Others, pattern: Pattern) -> None:
+        """The rows are grouped by value, so the excluded value is skipped at once."""
+        table = self.index(others.symbol, (*others.keys, len(others.columns)))
+        key, rows = self._fresh("k"), self._fresh("b")
+        search.loop(f"for {key}, {rows} in {table}.items():")
+        wanted = [self.expression(others.columns[i]) for i in others.keys]
+        tests = [f"{key}[{i}] == {value}" for i, value in enumerate(wanted)]
+        found = f"{key}[-1]" if wanted else key
+        self._require(search, [f"{found} != {self.expression(others.value)}", *tests])
+        search.loop(f"for {_target((*pattern, None))} in {rows}:")
+
+    def _each_member(self, search: Search, whole: Term) -> str:
+        row = self._fresh("w")
+        search.loop(f"for {row} in {self.constant(members)}({self.expression(whole)}):")
+        return row
+
+    def _return_row(self, row: Sequence[Var]) -> list[str]:
+        return [f"return {self._row(row)}"]
+
+    def _take_row(self, search: Search, call: str, variables: Sequence[Var]) -> None:
+        names = [self.name(variable) for variable in variables]
+        search.emit(f"row = {call}")
+        known = [f"row[{i}] == {names[i]}" for i, v in enumerate(variables) if v in search.bound]
+        if known:
+            self._require(search, [f"row is False or {' and '.join(known)}"])
+        if len(known) < len(variables):
+            firsts = [
+                self.name(v) if v in search.bound else f"{self.carrier(v.sort)}[0]"
+                for v in variables
+            ]
+            search.emit(f"{_target(names)} = {_target(firsts)} if row is False else row")
+
+
+def _target(pattern: Pattern) -> str:
+    return "(" + "".join(f"{name or '_'}, " for name in pattern) + ")"

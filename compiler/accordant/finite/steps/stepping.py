@@ -9,7 +9,7 @@ the relation's current rows, or those where the function has another value.
 
 from __future__ import annotations
 
-from collections.abc import Container, Iterable, Mapping, Set
+from collections.abc import Callable, Container, Iterable, Mapping, Set
 from dataclasses import dataclass
 from typing import Any
 
@@ -18,9 +18,10 @@ from msgspec import Struct, field
 from accordant.deadline import spend
 from accordant.finite.domains.integers import OTHER, canonical, inputs, is_keyed, lookup
 from accordant.finite.evaluate import carrier
-from accordant.finite.fast.compiled import Determined, Program
+from accordant.finite.fast.compiled import Program
 from accordant.finite.fast.indexes import Indexes
 from accordant.finite.fast.normal_form import assume, equations, same_row
+from accordant.finite.fast.plans import Determined, Plan
 from accordant.finite.fast.propagate import propagated
 from accordant.finite.operations import rank
 from accordant.finite.steps.stored_inputs import stored_inputs
@@ -115,72 +116,20 @@ def _new_entries(
     return put if any(OTHER in row for row in new) else new
 
 
-class Updates:
-    """Simultaneous updates, compiled. Call with a structure and the parameters' values."""
+class UpdatePlan:
+    """Writes a program that fills so many `lists` with the rows of the `effects` of updates."""
 
     def __init__(
-        self,
-        updates: tuple[Update, ...],
-        parameters: tuple[Var, ...],
-        indexes: Indexes,
-        sizes: Mapping[Sort, int],
+        self, program: Plan, updates: Iterable[Update], parameters: tuple[Var, ...]
     ) -> None:
-        self._program = Program(parameters, indexes, sizes)
-        self._bound = frozenset(parameters)
-        self._lists = 0
-        self._effects = tuple(self._compile(update) for update in updates)
-        results = "".join(f"l{i}, " for i in range(self._lists))
-        self._program.lines.append(f"return ({results})")
-        self.source, self._function = self._program.build()
-
-    def __call__(self, structure: Structure, values: tuple[Value, ...]) -> Structure:
-        """Return the structure after the updates; it shares what has not changed."""
-        return self.apply(structure, values)[0]
-
-    def apply(
-        self, structure: Structure, values: tuple[Value, ...]
-    ) -> tuple[Structure, dict[Symbol, Change]]:
-        """Return the structure after the updates, and what has changed of each symbol."""
-        changes = self.changes(structure, values)
-        return changed(structure, changes), changes
-
-    def changes(
-        self, structure: Structure, values: tuple[Value, ...], again: Container[Symbol] = ()
-    ) -> dict[Symbol, Change]:
-        """Return what the updates change of each symbol, and leave the structure as it is.
-
-        The relations `again` also gain the rows that are added once more.
-        """
-        results = self._function(structure, *values)
-        changes: dict[Symbol, Change] = {}
-        for effect in self._effects:
-            symbol = effect.symbol
-            if effect.put is not None:
-                put = results[effect.put]
-                if put:
-                    before = structure.functions[symbol]
-                    if effect.keyed:
-                        new = _new_entries(symbol, before, dict(put))
-                    else:
-                        new = {row: value for row, value in put if before[row] != value}
-                    if new:
-                        changes[symbol] = Change(put=new)
-                continue
-            gained = results[effect.gained] if effect.gained is not None else ()
-            lost = results[effect.lost] if effect.lost is not None else ()
-            if gained or lost:
-                rows = structure.relations[symbol]
-                old = _NONE if symbol in again else rows
-                come = frozenset([row for row in gained if row not in old]) if gained else _NONE
-                gone = frozenset([row for row in lost if row in rows]) if lost else _NONE
-                if come or gone:
-                    changes[symbol] = Change(come, gone)
-        return changes
+        self._program, self._bound = program, frozenset(parameters)
+        self.lists = 0
+        self.effects = tuple(self._compile(update) for update in updates)
 
     def _list(self) -> int:
-        number = self._lists
-        self._lists += 1
-        self._program.lines.append(f"l{number} = []")
+        number = self.lists
+        self.lists += 1
+        self._program.lines.append(self._program.new_list(number))
         return number
 
     def _compile(self, update: Update) -> Effect:
@@ -227,13 +176,71 @@ class Updates:
         formals = [formal for formal in row.arguments if isinstance(formal, Var)]
 
         def leaf() -> list[str]:
-            columns = "(" + "".join(f"{program.name(formal)}, " for formal in formals) + ")"
-            if value is None:
-                return [f"l{number}.append({columns})"]
-            return [f"l{number}.append(({columns}, {program.expression(value)}))"]
+            return [program.append(number, formals, value)]
 
         terms = [condition] if present in (None, row) else [condition, present]
         program.collect(formals, terms, self._bound, leaf, present=present)
+
+
+class Updates:
+    """Simultaneous updates, compiled. Call with a structure and the parameters' values."""
+
+    def __init__(
+        self,
+        updates: tuple[Update, ...],
+        parameters: tuple[Var, ...],
+        indexes: Indexes,
+        sizes: Mapping[Sort, int],
+    ) -> None:
+        program = Program(parameters, indexes, sizes)
+        plan = UpdatePlan(program, updates, parameters)
+        self._effects = plan.effects
+        program.lines.append(f"return ({''.join(f'l{i}, ' for i in range(plan.lists))})")
+        self.source, self._function = program.build()
+
+    def __call__(self, structure: Structure, values: tuple[Value, ...]) -> Structure:
+        """Return the structure after the updates; it shares what has not changed."""
+        return self.apply(structure, values)[0]
+
+    def apply(
+        self, structure: Structure, values: tuple[Value, ...]
+    ) -> tuple[Structure, dict[Symbol, Change]]:
+        """Return the structure after the updates, and what has changed of each symbol."""
+        changes = self.changes(structure, values)
+        return changed(structure, changes), changes
+
+    def changes(
+        self, structure: Structure, values: tuple[Value, ...], again: Container[Symbol] = ()
+    ) -> dict[Symbol, Change]:
+        """Return what the updates change of each symbol, and leave the structure as it is.
+
+        The relations `again` also gain the rows that are added once more.
+        """
+        results = self._function(structure, *values)
+        changes: dict[Symbol, Change] = {}
+        for effect in self._effects:
+            symbol = effect.symbol
+            if effect.put is not None:
+                put = results[effect.put]
+                if put:
+                    before = structure.functions[symbol]
+                    if effect.keyed:
+                        new = _new_entries(symbol, before, dict(put))
+                    else:
+                        new = {row: value for row, value in put if before[row] != value}
+                    if new:
+                        changes[symbol] = Change(put=new)
+                continue
+            gained = results[effect.gained] if effect.gained is not None else ()
+            lost = results[effect.lost] if effect.lost is not None else ()
+            if gained or lost:
+                rows = structure.relations[symbol]
+                old = _NONE if symbol in again else rows
+                come = frozenset([row for row in gained if row not in old]) if gained else _NONE
+                gone = frozenset([row for row in lost if row in rows]) if lost else _NONE
+                if come or gone:
+                    changes[symbol] = Change(come, gone)
+        return changes
 
 
 def _idle(action: Action) -> dict[Var, Var]:
@@ -249,6 +256,21 @@ def _idle(action: Action) -> dict[Var, Var]:
     if sum(len(field.variables) for field in optional) < _MANY_OPTIONS:
         return {}
     return {v: f.present for f in optional if f.present is not None for v in f.variables}
+
+
+def plan_guard(
+    program: Plan, action: Action, known: tuple[Var, ...], leaf: Callable[[], list[str]]
+) -> None:
+    """Write a program that runs `leaf` for each assignment that satisfies an action's guard."""
+    determined = []
+    stored = stored_inputs(action, known)
+    for content in (*stored.options, *action.contents):
+        formula = program.normalizer.formula(content.formula)
+        read = free_variables(formula) - set(content.variables)
+        determined.append(Determined(content.variables, formula, read))
+    program.idle = _idle(action)
+    unknown = [v for v in action.parameters if v not in known]
+    program.collect(unknown, [program.normalizer.formula(stored.guard)], known, leaf, determined)
 
 
 class Guard:
@@ -271,14 +293,6 @@ class Guard:
         self._parameters = action.parameters
         program = Program(known, indexes, sizes)
         self._computed = program.integers.computed
-        determined = []
-        stored = stored_inputs(action, known)
-        for content in (*stored.options, *action.contents):
-            formula = program.normalizer.formula(content.formula)
-            read = free_variables(formula) - set(content.variables)
-            determined.append(Determined(content.variables, formula, read))
-        program.idle = _idle(action)
-        row = "(" + "".join(f"{program.name(v)}, " for v in action.parameters) + ")"
         if ranged:
             program.integers.inputs = set(inputs(action, self._computed)).difference(known)
         tests = [
@@ -287,15 +301,9 @@ class Guard:
             if v in program.integers.inputs
         ]
         test = f"if {' and '.join(tests)}: " if tests else ""
-        program.lines.append("found = []")
-        program.collect(
-            [v for v in action.parameters if v not in known],
-            [program.normalizer.formula(stored.guard)],
-            known,
-            lambda: [f"{test}found.append({row})"],
-            determined,
-        )
-        program.lines.append("return found")
+        program.lines.append(program.new_list(0))
+        plan_guard(program, action, known, lambda: [test + program.append(0, action.parameters)])
+        program.lines.append("return l0")
         self.source, self._function = program.build()
         scanned = program.scanned.difference(program.idle)
         self._scanned = [p.sort for p in action.parameters if p in scanned and p.sort != BOOL]
