@@ -102,6 +102,7 @@ class Lassos:
         self._rng = rng
         self._sizes = sizes
         self._tries: dict[Hashable, int] = {}
+        self._diverged = 0
         self._starts: list[_Start] = []
 
     def instances(self, deadline: Deadline) -> list[Scope]:
@@ -248,10 +249,12 @@ class Lassos:
                 reads_clocks = self._model is self._original
                 if not reads_clocks and repeats_for_ever(run, row, self._environment(walk)):
                     return run, row
-                deadline = allowance(_CONFIRMATION)
-                with suppress(OutOfTime):
+                deadline = allowance(_CONFIRMATION / (1 + self._diverged) ** 2)
+                try:
                     if avoids_for_ever(run, row, self._environment(walk), literals, deadline):
                         return run, row
+                except OutOfTime:  # the next attempt is likely to diverge too
+                    self._diverged = min(2, self._diverged + 1)
         return None
 
     def _in_least_instance(

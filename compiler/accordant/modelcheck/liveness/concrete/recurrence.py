@@ -166,6 +166,7 @@ class _Proof:
         near = {value + step for value in (0, *literals) for step in (-1, 0, 1)}
         self._thresholds = sorted({*near, *(-value for value in near)})
         self._regions: dict[_Shape, _Region] = {}
+        self._built: dict[object, Literal] = {}
         self._timers: dict[Symbol, Timer] = {
             timer.deadlines: timer
             for timer in events.timers
@@ -300,6 +301,12 @@ class _Proof:
 
     def _within(self, region: _Region, nodes: Sequence[Node]) -> Literal:
         """Return that some numbers satisfy the bounds of a region."""
+        key = (*region.bounds.items(),), (*nodes,)
+        if key not in self._built:  # each query repeats those of all earlier rounds
+            self._built[key] = self._bounded(region, nodes)
+        return self._built[key]
+
+    def _bounded(self, region: _Region, nodes: Sequence[Node]) -> Literal:
         circuit = self._circuit
         zero = circuit.number(0)
         parts = []
