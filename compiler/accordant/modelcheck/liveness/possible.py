@@ -80,6 +80,7 @@ from accordant.modelcheck.liveness.picks import orders, other_pick, with_orders
 from accordant.modelcheck.liveness.refusals import Refusal, placed
 from accordant.modelcheck.liveness.state_graph import EXPANSION
 from accordant.modelcheck.liveness.used_up import UsedUp
+from accordant.modelcheck.novelty.sparse import delayed_calls
 from accordant.modelcheck.untimed import untimed
 from accordant.verdict import (
     Cause,
@@ -509,9 +510,10 @@ class _Reachability(Survey):
     def reads_swept_ghost(self) -> bool:
         """Whether the paths to the formula read a ghost that a step assigns at all values at once.
 
-        A state does not show what that ghost is at the values that the instance lacks.
+        A state does not show what that ghost is at the values that the instance lacks. A relaxed
+        model sweeps its delayed calls, but the real ones have only values that a step has used.
         """
-        swept = frozenset(sweeps(self.model))
+        swept = frozenset(sweeps(self.model)).difference(delayed_calls(self.model))
         terms = [self.possibility.formula]
         for action in self.helping:
             terms += [action.guard, *(content.formula for content in action.contents)]
