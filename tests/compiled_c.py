@@ -35,11 +35,11 @@ def shared_libraries(request: pytest.FixtureRequest, proofs: Path) -> Iterator[N
     recipe = platform_name() + Path(build.__file__).read_text("utf-8")
     run_compiler = build._compile
 
-    def compile_once(command: Sequence[str], texts: Sequence[str], library: Path) -> None:
+    def compile_once(command: Sequence[str], texts: Sequence[str], library: Path) -> Iterator[None]:
         installed = os.stat(command[0]).st_mtime_ns
         key = "\0".join((recipe, str(installed), *command, *texts))
         if (content := store.read("native", key)) is None:
-            run_compiler(command, texts, library)
+            yield from run_compiler(command, texts, library)
             store.write("native", key, library.read_bytes())
         else:
             library.write_bytes(content)

@@ -80,7 +80,7 @@ def test_only_a_lost_or_late_verdict_makes_a_part_needed(on, off, is_needed):
     ("arguments", "message"),
     [
         (["walk"], "unknown part `walk`"),
-        (["concrete", "--spec", "missing.accord"], "missing.accord"),
+        (["novelty", "--spec", "missing.accord"], "missing.accord"),
         ([WITH_OWNERS], "give one with --spec"),
     ],
 )

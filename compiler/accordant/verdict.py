@@ -283,11 +283,27 @@ class Reachable(Struct, frozen=True):
     endless: Endless | None = None
 
 
+class RunBound(Struct, frozen=True):
+    """No run with up to so many `requests` and `faults` violates a claim; see `novelty/all_runs`.
+
+    `sizes`: the instance, in words. `amounts`: of integer inputs. `ticks`: in nanoseconds.
+    """
+
+    requests: int
+    faults: int
+    sizes: str
+    amounts: tuple[int, ...]
+    ticks: tuple[int, ...]
+    states: int
+
+
 class DeepBound(Struct, frozen=True):
     """How far novelty search has looked: its instances in words, and its `steps` in all.
 
     `depth`: the steps of the longest execution that has led to a new kind of state.
     `unreached`, `outputs`: the handlers and the outputs that it has never seen on concrete states.
+    `uncompiled`: why it has only taken walks in Python, and what to do about that. `runs`: the
+    largest budget whose runs were all checked.
     """
 
     sizes: tuple[str, ...]
@@ -295,6 +311,24 @@ class DeepBound(Struct, frozen=True):
     depth: int
     unreached: tuple[str, ...] = ()
     outputs: tuple[str, ...] = ()
+    uncompiled: str | None = None
+    runs: RunBound | None = None
+
+
+def joined(bounds: Sequence[DeepBound]) -> DeepBound | None:
+    """Return how far several searches have looked together."""
+    if not bounds:
+        return None
+    first, runs = bounds[0], filter(None, (one.runs for one in bounds))
+    return DeepBound(
+        tuple(dict.fromkeys(words for bound in bounds for words in bound.sizes)),
+        sum(one.steps for one in bounds),
+        max(one.depth for one in bounds),
+        tuple(name for name in first.unreached if all(name in one.unreached for one in bounds)),
+        tuple(name for name in first.outputs if all(name in one.outputs for one in bounds)),
+        first.uncompiled,
+        max(runs, key=lambda one: (one.requests, one.faults), default=None),
+    )
 
 
 class NotReached(Struct, frozen=True):

@@ -2,25 +2,26 @@
 
 from __future__ import annotations
 
-from random import Random
-
 import pytest
+from accordant.deadline import spend
+from accordant.describe.common import deep
 from accordant.model.system import Model
+from accordant.model.term import FALSE
 from accordant.modelcheck.background import Question, answers
 from accordant.modelcheck.confirm import confirmed
-from accordant.modelcheck.explicit.deep import DeepSearch
 from accordant.modelcheck.explicit.reachability import Sweep
-from accordant.modelcheck.explicit.starts import begin
-from accordant.modelcheck.instances.enumeration import deep_scopes
+from accordant.modelcheck.novelty import compiled
 from accordant.modelcheck.novelty.search import NoveltySearch
-from accordant.modelcheck.portfolio import Search, SearchOptions
+from accordant.modelcheck.portfolio import Search
 from accordant.modelcheck.replay import ReplayError, violations
-from accordant.native import source
-from accordant.native.build import NoCompiler, compiler
-from accordant.native.novelty import Novelty, Violation
+from accordant.native import build
+from accordant.native.build import compiler, using_cores
+from accordant.native.concrete.printer import Printer, Unit
+from accordant.report.text.instances import deep_lines
 from accordant.verdict import Reachable
 
 from benchmarks.refute import flawed_specs
+from tests.command.running import ROOT
 from tests.compiling import compile_spec, model_of
 
 pytestmark = pytest.mark.skipif(compiler() is None, reason="needs a C compiler")
@@ -47,10 +48,10 @@ safety never_negative: Dial.right >= 0
 """
 
 
-@pytest.fixture(autouse=True)
-def only_in_c(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(NoveltySearch, "violations", lambda *given: iter(()))
-    monkeypatch.setattr(NoveltySearch, "idle", True)
+@pytest.fixture
+def only_in_c(monkeypatch):
+    monkeypatch.setattr("accordant.modelcheck.novelty.search._ALONE", 0)
+    monkeypatch.setattr(NoveltySearch, "_walks", lambda *given: spend(0.1))
 
 
 def lock() -> tuple[Model, str]:
@@ -79,8 +80,7 @@ def test_the_flawed_specs_of_the_benchmark_have_lost_their_scenarios_only() -> N
 )
 def test_deep_bugs_need_no_scenario(name: str, claim: str, seed: int) -> None:
     model = model_of(flawed_specs()[name])
-    search = Search(model, SearchOptions(seed=seed))
-    found = confirmed(model, search._deep_violation([claim], LONG))
+    found = confirmed(model, NoveltySearch(model, seed=seed).violation(claim, LONG))
     assert isinstance(found, Reachable)
     assert claim in violations(model, found.trace)
     assert found.bound.endswith("no single step can be removed")
@@ -96,62 +96,78 @@ def test_it_gets_a_turn_with_and_without_inference(monkeypatch: pytest.MonkeyPat
 
 
 @pytest.mark.ci
-def test_an_assertion_fails_in_the_last_step() -> None:
+def test_an_assertion_fails_in_the_last_step(only_in_c) -> None:
     model, assertion = lock()
-    _, found = DeepSearch(model).violation([assertion], LONG)
-    assert found.trace.steps[-1].action.handler == "on_request_open"
-    assert assertion in violations(model, confirmed(model, found).trace)
+    found = confirmed(model, NoveltySearch(model).violation(assertion, LONG))
+    assert [step.action.handler for step in found.trace.steps] == [
+        *["on_request_turn"] * 2,
+        "on_request_open",
+    ]
+    assert assertion in violations(model, found.trace)
 
 
 @pytest.mark.ci
-def test_a_search_finds_nothing_if_the_claim_holds_and_repeats_with_its_seed() -> None:
-    model, _ = lock()
-    (start,), _ = begin(model, next(deep_scopes(model))[0])
-    engine = Novelty(model, start, None)
-    assert engine.search(["never_negative"], Random(0), 20_000, LONG) is None
-    first, second = (engine.search(["closed"], Random(1), 1_000, LONG) for _ in range(2))
-    assert first is not None
-    assert first == second
+def test_the_end_of_an_instance_is_no_violation(only_in_c) -> None:
+    assert NoveltySearch(lock()[0]).violation("has_more", 1) is None
 
 
 @pytest.mark.ci
-def test_the_end_of_an_instance_is_no_violation() -> None:
-    assert DeepSearch(lock()[0]).violation(["has_more"], LONG) is None
+def test_the_compiled_code_is_not_believed(only_in_c, monkeypatch) -> None:
+    right = Unit.formula
+    monkeypatch.setattr(Unit, "formula", lambda unit, term, places: right(unit, FALSE, places))
+    with pytest.raises(ReplayError, match="only the compiled search finds"):
+        NoveltySearch(lock()[0]).violation("never_negative", 1)
 
 
 @pytest.mark.ci
-def test_the_compiled_code_is_not_believed(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(Novelty, "search", lambda *given: Violation("closed", (), 0))
-    with pytest.raises(ReplayError):
-        DeepSearch(lock()[0]).violation(["closed"], LONG)
+def test_a_wrong_step_is_noticed_without_a_violation(only_in_c, monkeypatch) -> None:
+    right = Printer.expression
+
+    def wrong(printer, term):
+        return right(printer, term).replace("add(", "subtract(")
+
+    monkeypatch.setattr(Printer, "expression", wrong)
+    with pytest.raises(ReplayError, match="another value of Dial"):
+        NoveltySearch(lock()[0]).violation("has_more", 1)
 
 
 @pytest.mark.ci
-def test_an_instance_that_is_too_large_gives_way_to_a_smaller_one(
-    monkeypatch: pytest.MonkeyPatch,
-) -> None:
-    monkeypatch.setattr(source, "_WORDS", 7)
-    model = model_of(flawed_specs()["raft_counts_older_terms"])
-    search = DeepSearch(model)
-    assert search.violation(["leader_completeness"], LONG) is not None
-    assert "5 Term" in search.bound.sizes[0]
+def test_one_seed_with_one_job_repeats_and_more_jobs_take_more_seeds(only_in_c, monkeypatch):
+    monkeypatch.setattr(compiled, "_ALONE", 1)
+    monkeypatch.setattr(build, "usable_cpus", lambda: 3)
+
+    def steps(seed, jobs):
+        search = NoveltySearch(lock()[0], seed=seed)
+        with using_cores(jobs):
+            assert search.violation("never_negative", 0.4) is None
+        assert len(search.compiled.seeds) == jobs
+        return search.steps
+
+    first = steps(0, 1)
+    assert first == steps(0, 1) != steps(1, 1)
+    assert steps(0, 3) > 2 * first
 
 
-def test_without_a_compiler_it_ends_at_once(monkeypatch: pytest.MonkeyPatch) -> None:
-    def refuse(*given: object) -> None:
-        raise NoCompiler
+@pytest.mark.ci
+def test_without_a_compiler_walks_remain_and_the_report_says_what_to_do(monkeypatch):
+    monkeypatch.setattr(build, "compiler", lambda: None)
+    monkeypatch.setattr("accordant.modelcheck.novelty.search._WITHOUT", 0.5)
+    search = NoveltySearch(lock()[0])
+    assert search.violation("never_negative", LONG) is None
+    assert search.violation("closed", LONG) is None  # it has done all that it can
+    assert NoveltySearch(lock()[0]).violation("closed", LONG) is not None
+    assert "pip install ziglang" in "".join(deep_lines(deep(search.bound)))
 
-    monkeypatch.setattr("accordant.native.novelty.Novelty", refuse)
-    assert DeepSearch(lock()[0]).violation(["closed"], LONG) is None
 
-
-def test_peers_without_a_quorum_begin_with_three_nodes() -> None:
-    model = compile_spec("benchmarks/broken/vshard_bug.accord").model
-    assert [plan[0].size("Storage") for plan in deep_scopes(model)][:2] == [3, 2]
+@pytest.mark.ci
+@pytest.mark.parametrize("name", ["shard_lease", "price_cache"])
+def test_two_events_may_have_to_lie_between_250_and_1000_ms_apart(name, only_in_c) -> None:
+    model = compile_spec(ROOT / f"benchmarks/broken/{name}.accord").model
+    assert isinstance(confirmed(model, NoveltySearch(model).violation(None, 5)), Reachable)
 
 
 @pytest.mark.slow
-def test_a_bug_that_needs_messages_left_over_from_long_before() -> None:
-    model = compile_spec("benchmarks/broken/etcd_bug.accord").model
-    found = confirmed(model, Search(model)._deep_violation(["reads_are_fresh"], LONG))
-    assert "reads_are_fresh" in violations(model, found.trace)
+@pytest.mark.parametrize("name", ["etcd_bug", "finished_shard_leased_again"])
+def test_a_bug_that_needs_messages_or_calls_left_over_from_long_before(name) -> None:
+    model = compile_spec(f"benchmarks/broken/{name}.accord").model
+    assert isinstance(confirmed(model, NoveltySearch(model).violation(None, LONG)), Reachable)

@@ -5,7 +5,6 @@ from __future__ import annotations
 import os
 import subprocess
 import sys
-from collections import Counter
 from random import Random
 
 import pytest
@@ -138,29 +137,6 @@ def test_bugs_with_times_and_logs(name: str, claim: str) -> None:
     model = compile_spec(f"benchmarks/broken/{name}.accord").model
     found = NoveltySearch(model).violation(claim, work=120)
     assert confirmed(model, found).name == claim
-
-
-JOB = """protocol Job
-enum Status: Open, Done
-request Poll
-request Finish
-request Retry
-role Queue single never crashes:
-    status: Status = Open
-    polls: int
-    on request Poll: polls += 1
-    on request Finish: status := Done
-    on request Retry when polls = 9: status := Open
-safety counts: Queue.polls >= 0 or Queue.status = Open
-"""
-
-
-def test_later_searches_begin_at_the_rare_steps() -> None:
-    search = NoveltySearch(model_of(JOB))
-    assert search.violation("counts", work=0.1) is None
-    rng = Random(0)
-    chosen = Counter(search._rare.chosen(rng).point.move.origin.name for _ in range(10))
-    assert chosen["Queue.on_request_retry"] > chosen["Queue.on_request_poll"]
 
 
 @pytest.mark.slow

@@ -9,15 +9,13 @@ import pytest
 from accordant.deadline import Deadline
 from accordant.modelcheck.confirm import confirmed
 from accordant.modelcheck.explicit.starts import begin
-from accordant.modelcheck.instances.enumeration import deep_scopes, probe_scopes
+from accordant.modelcheck.instances.enumeration import probe_scopes
 from accordant.modelcheck.liveness.concrete.lassos import Lassos
 from accordant.modelcheck.liveness.eventually import decide
 from accordant.modelcheck.liveness.fairness import labelled
 from accordant.modelcheck.liveness.instances import Survey
 from accordant.modelcheck.liveness.labelled import Instance
 from accordant.modelcheck.liveness.probe import Probe
-from accordant.modelcheck.novelty import search
-from accordant.modelcheck.novelty.stalls import Stalls
 from accordant.native.build import compiler
 from accordant.verdict import Reachable, Unknown
 
@@ -101,20 +99,6 @@ def test_it_gives_values_to_the_parameters_that_zones_leave_open(only_the_probe,
     assert isinstance(probed(model), Unknown)
 
 
-def test_tails_begin_in_the_instance_that_was_searched(monkeypatch):
-    monkeypatch.setattr(search, "_BEFORE_RARE", 0)
-    monkeypatch.setattr(search, "_AT_RARE", 1)
-    model = model_of(RELAY)
-    scope = next(probe_scopes(model, {}, 3))
-    first, second = (search.Instance(scope) for _ in range(2))
-    stalls = Stalls(model, model.eventualities[0], lambda _: True, [first, second], 0, False)
-    for instance in (first, second):  # only the first has taken steps, so it has the rare ones
-        instance.starts = search.initial_states(model, scope, Deadline(None))
-        list(stalls._search(instance, ["answered"]))
-        first.exhausted = 0
-    assert (second.steps, stalls._ended) == (0, [first, first])
-
-
 @pytest.mark.slow_cases("1", "2")
 @pytest.mark.parametrize("seed", range(3))
 def test_a_livelock_that_needs_three_servers_and_two_leaders_is_refuted(seed):
@@ -151,7 +135,7 @@ def test_its_repair_passes_only_in_an_instance_that_the_user_has_chosen():
 
 def test_a_graph_follows_only_real_steps():
     model = model_of(RELAY)
-    (start,), _ = begin(model, next(deep_scopes(model))[0])
+    (start,), _ = begin(model, next(probe_scopes(model, {}, 3)))
     whole, followed = (Instance(labelled(model, model.eventualities[0]), start) for _ in range(2))
     next(whole.stages(1000, 1, Deadline(None)))
     last = len(whole.space.marks) - 1

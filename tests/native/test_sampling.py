@@ -14,7 +14,6 @@ from accordant.modelcheck.liveness import eventually
 from accordant.native import actions
 from accordant.native.build import compiler
 from accordant.native.engine import Engine
-from accordant.native.novelty import Novelty
 from accordant.native.source import write
 from msgspec.structs import replace
 
@@ -53,11 +52,6 @@ def miscompiled(request, monkeypatch):
 def test_breadth_first_search_notices(miscompiled):
     with pytest.raises(ReplayError, match="differ on Node"):
         Engine(write(*seen()))
-
-
-def test_novelty_search_notices(miscompiled):
-    with pytest.raises(ReplayError, match="differ on Node"):
-        Novelty(*seen(), None)
 
 
 def test_a_graph_notices_a_step_that_is_wrong_only_in_its_later_states(monkeypatch):

@@ -12,11 +12,11 @@ from accordant.finite.steps.priority import HandlerPriority
 from accordant.finite.steps.successors import machine
 from accordant.model.clocks import NANOSECONDS, Ticked
 from accordant.model.term import BOOL
-from accordant.modelcheck.explicit.deep import DeepSearch
 from accordant.modelcheck.explicit.exhaustive import ExploreOptions, explore
 from accordant.modelcheck.explicit.searched import searched
 from accordant.modelcheck.instances.enumeration import growing_scopes
 from accordant.modelcheck.instances.initial_states import Keys
+from accordant.modelcheck.novelty.search import NoveltySearch
 from accordant.modelcheck.portfolio import Search
 from accordant.native.engine import Limits
 
@@ -316,5 +316,5 @@ def test_a_handler_that_needs_many_exact_ticks_is_seen_enabled() -> None:
 @pytest.mark.ci
 def test_time_passes_in_the_deep_search_too() -> None:
     model = model_of(LEASE)
-    _, found = DeepSearch(model).violation(["one_holder"], 120)
+    found = NoveltySearch(model).violation("one_holder", 120)
     assert "tick" in handlers(model, found)

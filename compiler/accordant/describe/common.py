@@ -8,6 +8,8 @@ import subprocess
 from collections.abc import Iterable
 from typing import TYPE_CHECKING, TypedDict
 
+from msgspec import convert, to_builtins
+
 from accordant.describe.counterexamples.calls import title
 from accordant.diagnostics import Diagnostic, Severity, Span, SpecError
 from accordant.document import common as doc
@@ -29,10 +31,7 @@ class Header(TypedDict):
 
 def deep(bound: DeepBound | None) -> doc.DeepSearch | None:
     """Return how far novelty search has looked."""
-    if bound is None:
-        return None
-    unseen = [*bound.unreached], [*bound.outputs]
-    return doc.DeepSearch([*bound.sizes], bound.steps, bound.depth, *unseen)
+    return None if bound is None else convert(to_builtins(bound), doc.DeepSearch)
 
 
 def header(file: object, protocol: str, status: str, warnings: Iterable[Diagnostic] = ()) -> Header:

@@ -84,12 +84,29 @@ class Finding(Record, frozen=True):
     undecided: bool
 
 
+class AllRuns(Record, frozen=True):
+    """The largest budget within which all runs of one instance were checked. That is no proof.
+
+    `requests` counts requests, timeouts and ticks together, and `faults` crashes, unknown outcomes,
+    delayed calls, duplicates and forgeries. `sizes` describes the instance. Integer inputs had the
+    values `amounts`. Time passed until a timer was due, or by one of the `ticks`, in nanoseconds.
+    """
+
+    requests: int
+    faults: int
+    sizes: str
+    amounts: list[int]
+    ticks: list[int]
+    states: int
+
+
 class DeepSearch(Record, frozen=True):
     """How far the random search for deep bugs (novelty search) has looked.
 
     `sizes` describes the instances that it searched, and `steps` counts all its steps. `depth` is
     the length of the longest execution that led to a new kind of state. `unreached` and `outputs`
-    are the handlers and the outputs that the search on concrete states has never seen.
+    are the handlers and the outputs that it has never seen. `uncompiled` says why it only took slow
+    random walks in Python, if so.
     """
 
     sizes: list[str]
@@ -97,6 +114,8 @@ class DeepSearch(Record, frozen=True):
     depth: int
     unreached: list[str] = []
     outputs: list[str] = []
+    uncompiled: str | None = None
+    runs: AllRuns | None = None
 
 
 class Action(Record, frozen=True):

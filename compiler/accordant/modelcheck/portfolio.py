@@ -1,9 +1,9 @@
 """The portfolio of searches for executions that violate a claim.
 
-Four engines take turns by their work (see `turns`): novelty search on concrete states (`novelty/`),
-breadth-first search of small instances (`explicit/reachability.py`), the deep search, which adds
-novelty search in C (`explicit/deep.py`), and bounded model checking (`bmc/`). The solver starts
-last, unless the model has integers, of which a bug may need one exact value.
+Four engines take turns by their work (see `turns`): novelty search on real values and all runs
+within a budget (`novelty/`), breadth-first search of small instances (`explicit/reachability.py`),
+and bounded model checking (`bmc/`). The solver starts last, unless the model has integers, of which
+a bug may need one exact value.
 
 The first execution that an exhaustive search finds is a shortest one of its instance. Any other one
 is shown only if breadth-first search and the solver do not soon find one as short.
@@ -21,6 +21,8 @@ from functools import cached_property
 from typing import TYPE_CHECKING, TypeVar
 from weakref import finalize
 
+from msgspec.structs import replace
+
 from accordant.deadline import Deadline, allowance, spend
 from accordant.finite.domains.clock_taint import has_ticks
 from accordant.finite.domains.integers import has_computed_values, with_own_integers
@@ -29,7 +31,6 @@ from accordant.model.sorts import ListSort
 from accordant.model.system import Model, Ticked
 from accordant.model.term import INT
 from accordant.modelcheck.armed import preferring_armed, with_armed_timers
-from accordant.modelcheck.explicit.deep import DeepSearch, deep_work, outgrows_instances
 from accordant.modelcheck.explicit.reachability import Sweep
 from accordant.modelcheck.handlers import marked
 from accordant.modelcheck.instances.enumeration import (
@@ -42,33 +43,35 @@ from accordant.modelcheck.instances.scope import (
     Scope,
     has_several_nodes,
 )
+from accordant.modelcheck.novelty.budgets import deep_work, has_wide_states, outgrows_instances
 from accordant.modelcheck.novelty.search import NoveltySearch
 from accordant.modelcheck.replay import is_broken
 from accordant.modelcheck.untimed import claims, retimed, simplified
 from accordant.turns import Share, Turns, interleave
-from accordant.verdict import NotReached, Reachable, Step
+from accordant.verdict import DeepBound, NotReached, Reachable, Step
 
 if TYPE_CHECKING:
     from accordant.modelcheck.bmc.symbolic_search import SymbolicSearch
+    from accordant.modelcheck.novelty.all_runs import AllRuns
 
 _BRIEF_SOLVING = 0.5
 """The solver's work for the steps of tasks that no other search has taken."""
 
 _FIRST = 1.0
-"""The work of a turn on the evaluator. Most of what it can find is found in the first."""
+"""The work of a turn of novelty search. Most of what it can find is found in the first."""
 
 _TURN, _LONGEST_TURN = 2.0, 8.0
-"""The work of the compiled engines' first turns, and of their later ones at most."""
+"""The work of the first turn in small instances, and of the later ones at most."""
 
 _SOLVER_TURN = 3.0
 """The work of the solver's first turn. Most of what it can find is found by then."""
 
 _BRIEF = 0.5
-"""The work of the evaluator in all, and of the solver, before the search of small instances."""
+"""The work of novelty search in all, and of the solver, before the search of small instances."""
 
 _WITH_SERVICES = 0.5
-"""The evaluator's share of the work in a spec with services. It is the only engine that bounds the
-tasks and faults, and the wide rows of such a spec take the others long to compile or to ground."""
+"""The share of novelty search in the turn of small instances, if a spec has services. Their wide
+rows take the other engines long to compile or to ground."""
 
 _OTHERS = 0.25
 """The work of a first look for the other claims, once one is violated."""
@@ -76,17 +79,14 @@ _OTHERS = 0.25
 _LEAST = 0.01
 """The work that a turn counts at least."""
 
-_EVALUATED, _SWEEP, _NOVELTY, _SOLVER = 0.12, 0.2, 0.55, 0.13
-"""The engines' shares of the work."""
+_NOVELTY, _SWEEP, _SOLVER, _RUNS, _WIDE_RUNS = 0.65, 0.2, 0.13, 0.04, 0.2
+"""The engines' shares of the work. The last is that of all runs where bit vectors hold little."""
 
 _BOUNDED = 0.4
-"""The factor on the shares of the exhaustive engines, if small instances hide most bugs."""
+"""The factor on the shares of small instances and of the solver, if these hide most bugs."""
 
 _SOLVER_START = 5.0
 """When the solver begins; see `Share`."""
-
-_NOVELTY_LEAST = 4.0
-"""With less work than this for all engines, novelty search would only compile."""
 
 _INVARIANT = 0.05
 """The share of an invariant, relative to that of another claim, for whose sake it is there."""
@@ -123,7 +123,7 @@ class SearchOptions:
     """How far a search goes: the work of so many `seconds` for a question, `layers` at most.
 
     `shorter`: the work of each search for a shorter execution, if not the usual ones. `seed`: of
-    novelty search. `compiles`: whether the engines in C get turns.
+    novelty search. `compiles`: whether the exhaustive engines in C get turns.
     `endless`: whether novelty search continues when all small instances are finished.
     `unsearched`: what a report says if no engine has had a turn. `sizes`: those that are fixed in
     the deep search.
@@ -171,15 +171,14 @@ class Search:
             self.novelty: NoveltySearch = begun.novelty
             self.sweep: Sweep = begun.sweep
             self.sweep.agenda.extend(planned)
-            self.deep: DeepSearch = begun.deep
         else:
             self.novelty = begun
             self.sweep = Sweep(simplified(model, claims(model)), planned)
             finalize(self, self.sweep.close)  # its suspended searches form a cycle with it
-            self.deep = DeepSearch(model, needs, self.options.seed, self.options.sizes, begun)
         self.novelty.take_hints(hints)
         self._met: dict[str, Reachable | None] = {}
         self._looked = self.novelty.work
+        self._runs: AllRuns | None = None
         self.on_violation: Callable[[], object] = lambda: None
         """Called when there is a random execution, before the search for a shorter one."""
         self._solved: dict[str | None, bool] = {}
@@ -198,13 +197,13 @@ class Search:
     # --- violations -----------------------------------------------------------------------
 
     def look(self, names: Collection[str], work: float) -> None:
-        """Take the first turn on the evaluator for several claims that will all be asked about."""
+        """Take the first turn of novelty search for several claims that will all be asked about."""
         self._met = dict.fromkeys(names)
         for found in self.novelty.violations(names, min(_FIRST - self._looked, work - _LEAST)):
             self._met[found.name] = found
 
     def shallow_violations(self, names: Collection[str], work: float) -> Iterator[Reachable]:
-        """Yield a short execution for each claim that a search on the evaluator alone violates.
+        """Yield a short execution for each claim that a short novelty search violates.
 
         Invariants are there for the sake of other claims. So they come last, and their violation
         does not end the search.
@@ -234,7 +233,7 @@ class Search:
         """Yield an execution for each claim that novelty search violates."""
         wanted = [name for name in names if name not in self.novelty.invariants] or [*names]
         met: list[Reachable] = []
-        while wanted and (found := self._deep_violation(wanted, _OTHERS if met else work)):
+        while wanted and (found := self._novel(wanted, _OTHERS if met else work)):
             met.append(found)
             wanted.remove(found.name)
         deadline = allowance(self._shorter)
@@ -245,7 +244,7 @@ class Search:
     def small_violations(self, names: Collection[str], work: float) -> Iterator[Reachable]:
         """Yield an execution for each claim that explicit-state search of small instances violates.
 
-        The evaluator has a short turn first, and so has the solver if the model computes with
+        Novelty search has a short turn first, and so has the solver if the model computes with
         integers. As in `shallow_violations`, a violated invariant does not end the search.
         """
         deadline = allowance(work)
@@ -305,25 +304,24 @@ class Search:
             left = max(deadline.work_left, min(work, self._shorter))
             return found and self._shortened(found, found.name if names else None, allowance(left))
 
-        def evaluated() -> Turns[Reachable]:
+        def novelty() -> Turns[Reachable]:
             for turn in turns(_FIRST, _FIRST):
-                if not met and all(map(self._solved.get, asked)) and self._has_seen_enough:
+                is_decided = all(map(self._solved.get, asked)) and not self.options.endless
+                if not met and (self.novelty.idle or (is_decided and self._has_seen_enough)):
                     return
-                yield shortened(met or next(self.novelty.violations(names, turn), None))
+                yield shortened(met or self._novel(names, turn))
+
+        def runs() -> Turns[Reachable]:
+            for turn in turns(_FIRST, _FIRST) if self.options.compiles else ():
+                if (own := self._all_runs(names)) is None or own.has_ended:
+                    return
+                yield shortened(own.violation(turn))
 
         def sweep() -> Turns[Reachable]:
             for turn in turns(_TURN, _LONGEST_TURN) if self.options.compiles else ():
                 yield self._swept(names, turn)
                 if self.sweep.idle:
                     return
-
-        def novelty() -> Turns[Reachable]:
-            is_due = self.options.compiles and work >= _NOVELTY_LEAST
-            for turn in turns(_TURN, _LONGEST_TURN) if is_due else ():
-                has_ended = self.sweep.idle and self._has_seen_enough and not self.options.endless
-                if self.deep.idle or has_ended:
-                    return
-                yield shortened(self._deep_violation(names or [*claim_needs(self.model)], turn))
 
         def solver() -> Turns[Reachable]:
             for turn in turns(_SOLVER_TURN, float("inf")):
@@ -334,23 +332,22 @@ class Search:
 
         done = scale * _FIRST if looked or self._looked >= _FIRST else 0.0
         early = has_computed_values(self.model)
-        own = _WITH_SERVICES / (1 - _WITH_SERVICES) if self.model.calls else _EVALUATED
-        factor = _BOUNDED if outgrows_instances(self.model) else 1.0
+        factor = _BOUNDED if self.model.calls or outgrows_instances(self.model) else 1.0
         # They take seconds to begin, which a short question cannot wait for.
         later = _LONGEST_TURN if factor < 1 and work > 2 * _LONGEST_TURN else 0.0
         shares = (
-            Share(
-                _guarded("the search on the evaluator", evaluated()),
-                own,
-                0.0 if met else done / own,
-            ),
+            Share(_guarded("novelty search", novelty()), _NOVELTY, 0.0 if met else done / _NOVELTY),
             Share(
                 _guarded("bounded model checking", solver()),
                 factor * _SOLVER,
                 later if early else scale * _SOLVER_START,
             ),
             Share(_guarded("the search of small instances", sweep()), factor * _SWEEP, later),
-            Share(_guarded("the deep search", novelty()), _NOVELTY),
+            Share(
+                _guarded("the search of all runs", runs()),
+                _WIDE_RUNS if has_wide_states(self.model) else _RUNS,
+                (done + _FIRST) / _NOVELTY,
+            ),
         )
         with closing(interleave(shares)) as results:
             for result in results:
@@ -365,6 +362,11 @@ class Search:
     def has_begun(self) -> bool:
         """Whether novelty search has had a turn."""
         return self.novelty.has_begun
+
+    @property
+    def bound(self) -> DeepBound | None:
+        """How far novelty search has looked, if it has begun."""
+        return self.novelty.bound
 
     @property
     def _has_seen_enough(self) -> bool:
@@ -385,14 +387,17 @@ class Search:
             self.model, found, lambda: self._armed.find_violation(found.name, more)
         )
 
-    def _deep_violation(self, names: Collection[str], work: float) -> Reachable | None:
-        """Give novelty search a turn. Invariants count only if there is no other claim."""
-        invariants = self.novelty.invariants
-        found = self.deep.violation([n for n in names if n not in invariants] or names, work)
-        if found is None:
-            return None
-        self.novelty.instances[found[1].name] = found[0]
-        return found[1]
+    def _novel(self, names: Collection[str] | None, work: float) -> Reachable | None:
+        return next(self.novelty.violations(names, work), None)
+
+    def _all_runs(self, names: Collection[str] | None) -> AllRuns | None:
+        """Return the enumeration for some claims, if novelty search has been compiled."""
+        from accordant.modelcheck.novelty.all_runs import AllRuns
+
+        wanted = {*(claim_needs(self.model) if names is None else names)}
+        if self.novelty.compiled is not None and not (self._runs and wanted <= self._runs.names):
+            self._runs = AllRuns(self.novelty, wanted, self.options.sizes)
+        return self._runs
 
     def _shortened(self, met: Reachable, name: str | None, deadline: Deadline) -> Reachable:
         """Return a random execution, unless an exhaustive search finds one as short."""
@@ -454,7 +459,10 @@ class Search:
         whole = [f"all {i.states:,} states with {i.sizes}" for i in complete[-3:]]
         bound = "; ".join((*whole, self._layers_seen(name)))
         useful = any(has_several_nodes(self.model, scope) for scope in self.sweep.finished(name))
-        return NotReached(bound, complete, partial, shallow=not useful, deep=self.deep.bound)
+        deep, runs = self.bound, self._runs
+        if deep is not None and runs is not None and name in runs.names:
+            deep = replace(deep, runs=runs.bound)
+        return NotReached(bound, complete, partial, shallow=not useful, deep=deep)
 
     def _layers_seen(self, name: str | None) -> str:
         if words := self._bounded.describe(name):

@@ -1,6 +1,6 @@
 """The look for shallow bugs that comes before anything slow.
 
-It runs on the evaluator alone: see `novelty`. That it finds nothing means nothing.
+It is a short novelty search. That it finds nothing means nothing.
 """
 
 from __future__ import annotations

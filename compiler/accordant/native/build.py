@@ -12,12 +12,14 @@ import signal
 import subprocess
 import sys
 import tempfile
-from collections.abc import Iterator, Sequence
-from contextlib import ExitStack, contextmanager, suppress
+from collections import deque
+from collections.abc import Callable, Generator, Iterator, Sequence
+from contextlib import ExitStack, closing, contextmanager, suppress
 from contextvars import ContextVar
 from functools import lru_cache
 from importlib.resources import files
 from importlib.util import find_spec
+from itertools import count
 from pathlib import Path
 from subprocess import DEVNULL, PIPE
 
@@ -51,11 +53,21 @@ NO_COMPILER = "there is no C compiler"
 
 
 class NoCompiler(Exception):
-    """There is no C compiler that works; the message says what to do."""
+    """There is no C compiler that works."""
+
+    @property
+    def explanation(self) -> str:
+        """The message, and what to do."""
+        return f"{self}; `pip install ziglang` provides one"
 
 
 class TooLarge(NoCompiler):
     """A state of the instance has more bits than is sensible to compile."""
+
+    @property
+    def explanation(self) -> str:
+        """Another compiler would not help."""
+        return str(self)
 
 
 @lru_cache(maxsize=1)
@@ -77,7 +89,7 @@ def _works(command: Sequence[str]) -> bool:
     """Whether a compiler can build a library. macOS has a `cc` even without developer tools."""
     with tempfile.TemporaryDirectory(prefix="accordant-", ignore_cleanup_errors=True) as own:
         try:
-            _compile((*command, *_FLAGS), [_PROBE], Path(own) / "probe.so")
+            deque(_compile((*command, *_FLAGS), [_PROBE], Path(own) / "probe.so"), 0)
         except NoCompiler:
             return False
     return True
@@ -89,26 +101,42 @@ def load(texts: Sequence[str], unoptimized: bool = False, level: str = "-O1") ->
     `unoptimized`: compile in a third of the time what then takes several times as long. Otherwise
     `level` says how much to optimize.
     """
+    with compiling(texts, "-O0" if unoptimized else level) as loaded:
+        return loaded()
+
+
+@contextmanager
+def compiling(texts: Sequence[str], level: str) -> Iterator[Callable[[], ctypes.CDLL]]:
+    """Let the compiler run beside the body. Yield a `load` that waits for it."""
     command = compiler()
     if command is None:
         raise NoCompiler(NO_COMPILER)
-    command = (*command, "-O0" if unoptimized else level, *_FLAGS)
+    command = (*command, level, *_FLAGS)
     key, store = "\0".join((platform_name(), *command, *texts)), Store()
-    with tempfile.TemporaryDirectory(prefix="accordant-", ignore_cleanup_errors=True) as own:
+
+    def loaded() -> ctypes.CDLL:
         # A search keeps its states in the library's globals, so each needs a copy.
-        library = Path(own) / "instance.so"
+        library = Path(own) / f"instance{next(copies)}.so"
         if (content := store.read("native", key)) is not None:
             library.write_bytes(content)
             with suppress(OSError):  # for example, it was linked against another C library
                 return ctypes.CDLL(str(library))
         with meanwhile("compiling C code"):
-            _compile(command, texts, library)
+            deque(stages, 0)
+        library.write_bytes(content := built.read_bytes())
         try:
-            loaded = ctypes.CDLL(str(library))
+            found = ctypes.CDLL(str(library))
         except OSError as error:
             raise NoCompiler(f"compiled code does not load: {error}") from None
-        store.write("native", key, library.read_bytes())
-        return loaded
+        store.write("native", key, content)
+        return found
+
+    with tempfile.TemporaryDirectory(prefix="accordant-", ignore_cleanup_errors=True) as own:
+        built, copies = Path(own) / "built.so", count()
+        with closing(_compile(command, texts, built)) as stages:
+            if not store.path("native", key).exists():
+                next(stages, None)
+            yield loaded
 
 
 def load_beside(package: str, *names: str) -> ctypes.CDLL | None:
@@ -119,8 +147,13 @@ def load_beside(package: str, *names: str) -> ctypes.CDLL | None:
         return None
 
 
-def _compile(command: Sequence[str], texts: Sequence[str], library: Path) -> None:
-    """Compile texts to a library, at the same time if there are several cores."""
+def _compile(
+    command: Sequence[str], texts: Sequence[str], library: Path
+) -> Generator[None, None, None]:
+    """Compile texts to a library, at the same time if there are several cores.
+
+    It yields whenever it would wait for the compiler.
+    """
     objects = []
     with ExitStack() as running:
         waiting: list[subprocess.Popen[str]] = []
@@ -131,6 +164,7 @@ def _compile(command: Sequence[str], texts: Sequence[str], library: Path) -> Non
             line = [*command, "-c", "-o", objects[-1], str(source)]
             waiting.append(running.enter_context(_started(line)))
             while len(waiting) >= (1 if number == len(texts) else cores()):
+                yield
                 _wait_for(command, waiting.pop(0))
     with _started([*command, "-shared", "-o", str(library), *objects]) as linker:
         _wait_for(command, linker)

@@ -9,17 +9,15 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, S
 from dataclasses import dataclass
 from functools import lru_cache
 from importlib.resources import files
-from itertools import accumulate
 from math import prod
 from struct import iter_unpack
-from typing import TypeAlias
 
 from accordant.finite.domains.clock_taint import has_ticks
-from accordant.finite.domains.collections import collection_sorts, sorts_inside
+from accordant.finite.domains.collections import collection_sorts
 from accordant.finite.domains.integers import with_own_integers
 from accordant.finite.steps.priority import HandlerPriority
 from accordant.finite.structure import Structure
-from accordant.model.sorts import IntegerSort, MapSort, OpaqueSort, RoleSort
+from accordant.model.sorts import IntegerSort, MapSort
 from accordant.model.system import Forged, Model, Requested, Ticked, TimedOut
 from accordant.model.term import BOOL, INT, Sort, Symbol, Term, symbols_of
 from accordant.native.actions import Actions, Function
@@ -54,28 +52,18 @@ _INPUTS_WITH_LISTS = 1 << 16
 _RANGE = 1 << 30
 """The most values of a range of lists or maps; each is an `int` in C."""
 
-_OPAQUE = -1
-"""The code for a column of opaque values in novelty.h."""
-
 _TICK, _SYMMETRIC_TICK, _LIST_TICK, _ZONE_WORD = 5e-8, 1.2e-7, 3e-7, 8e-9
 """The work of a tick (see `Program`), and what each word of a zone adds."""
 
 _COMPILATION = 1e-5
-_UNOPTIMIZED_COMPILATION = 3e-6
-"""The work of compiling one character, with and without optimization."""
+"""The work of compiling one character."""
 
 NO_INLINING = "#define INLINE static inline\n"
 """A text that begins with this compiles several times as fast, unless it is optimized."""
 
-_PLAIN = '#pragma GCC optimize("O0")\n#pragma clang optimize off'
-"""What follows this is not optimized, whatever the flags are."""
-
 _SEARCH = 6_000
 """Characters of actions and claims that take as long to compile as the search. With more, there
 are two files."""
-
-_Split: TypeAlias = Callable[[str, Sequence[str]], list[str]]
-"""Makes a program's files from their common head and the functions. The first gets the search."""
 
 
 @dataclass(frozen=True)
@@ -96,10 +84,7 @@ class Program:
     @property
     def compilation(self) -> float:
         """The work of compiling it. It counts even if the result is cached."""
-        return sum(
-            len(text) * (_UNOPTIMIZED_COMPILATION if _PLAIN in text else _COMPILATION)
-            for text in self.files
-        )
+        return sum(len(text) * _COMPILATION for text in self.files)
 
 
 def write(
@@ -134,38 +119,7 @@ def write(
         parts = (_text(name) for name in _PARTS if zones or name != "covered.h")
         return "".join((telling, _symmetry(writer) if elements else "", *parts))
 
-    return _checking(layout, claims, priority, sparse, sizes, main, _balanced)
-
-
-def write_novelty(
-    model: Model,
-    start: Structure,
-    claims: Collection[str] | None,
-    zones: Zones | None = None,
-) -> Program:
-    """Return the program of novelty.h and violations.h. Raises `TooLarge`."""
-    roles = [d.sort for d in model.sorts_of(RoleSort)]
-    opaque = [d.sort for d in model.sorts_of(OpaqueSort)]
-    ordered = [sort for sort in model.orders if sort != model.positions]
-    inside = sorts_inside(model, *collection_sorts(model))
-    spread = [sort for sort in (*roles, *opaque, *ordered) if sort not in inside]
-    layout = Layout(model, start, None, spread, zones=zones)
-    *firsts, nodes = accumulate(map(layout.size, roles), initial=1)
-    about = dict(zip(roles, firsts, strict=True)) | dict.fromkeys(opaque, _OPAQUE)
-    about |= {sort: _OPAQUE - 1 - number for number, sort in enumerate(ordered)}
-    main = (
-        _cell_table(layout, lambda sort: about.get(sort, 0))
-        + _array(
-            "const u8 arity[SYMBOLS]", (str(len(s.arguments) - s.unique) for s in layout.cells)
-        )
-        + _text("walk.h")
-        + _text("novelty.h")
-        + _text("violations.h")
-    )
-    sizes = {"SYMMETRIC": 0, "ELEMENTS": 0, "FEW": 0, "LISTED": 1, "NODES": nodes}
-    sizes |= {"OPAQUE": _OPAQUE, "ROUNDS_PER_TICK": 4}  # loops are not optimized
-    sparse = _is_sparse(layout)
-    return _checking(layout, claims, True, sparse, sizes, lambda writer: main, _unoptimized)
+    return _checking(layout, claims, priority, sparse, sizes, main)
 
 
 def _is_sparse(layout: Layout) -> bool:
@@ -180,7 +134,6 @@ def _checking(
     sparse: bool,
     sizes: Mapping[str, int],
     search: Callable[[Writer], str],
-    split: _Split,
 ) -> Program:
     """Return a program with the actions, the claims and the initial state, and then a `search`."""
     model = layout.model
@@ -215,7 +168,7 @@ def _checking(
     tick = _SYMMETRIC_TICK if sizes["SYMMETRIC"] else _TICK
     tick = _LIST_TICK if layout.ranged else tick
     tick += _ZONE_WORD * layout.zones.words if layout.zones else 0.0
-    texts = _files(layout, sizes, common, functions, judge, main, split)
+    texts = _files(layout, sizes, common, functions, judge, main)
     numbered = tuple(function.number for function in functions)
     return Program(layout, names, texts, tick, numbered, priority or None)
 
@@ -302,7 +255,7 @@ def write_graph(layout: Layout, labels: Labels) -> Program:
         + _text("graph.h")
     )
     common = _common(writer, actions.takers)
-    texts = _files(layout, sizes, common, functions, "", main, _balanced)
+    texts = _files(layout, sizes, common, functions, "", main)
     return Program(layout, (), texts, priority=priority)
 
 
@@ -328,7 +281,6 @@ def _files(
     functions: Sequence[Function],
     judge: str,
     main: str,
-    split: _Split,
 ) -> tuple[str, ...]:
     """Return the files of a program: each has what is `common`, and the first one `main`."""
     sizes = {
@@ -347,7 +299,7 @@ def _files(
     calls = _array(
         "const Numbered actions[FUNCTIONS]", (f"{{{f.name},{f.number}}}" for f in functions)
     )
-    first, *others = split(f"{head}\n{common}", [*(f.text for f in functions), judge])
+    first, *others = _balanced(f"{head}\n{common}", [*(f.text for f in functions), judge])
     return first + calls + _text("sampling.h") + main, *others
 
 
@@ -400,15 +352,6 @@ def _balanced(head: str, texts: Sequence[str]) -> list[str]:
         longer = _SEARCH + sum(map(len, first)) > sum(map(len, second))
         (second if longer else first).append(text)
     return ["\n".join((head, *part, "")) for part in (first, second)]
-
-
-def _unoptimized(head: str, texts: Sequence[str]) -> list[str]:
-    """Return a file for the search, and one with the functions that is not optimized.
-
-    A large spec then compiles in a quarter of the time, and a random walk is half as fast. Most
-    bugs that such walks find take less time than the optimization would.
-    """
-    return [f"{head}\n", "\n".join((NO_INLINING + head, _PLAIN, *texts, ""))]
 
 
 def _array(declaration: str, values: Iterable[str]) -> str:

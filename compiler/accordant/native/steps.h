@@ -35,9 +35,7 @@ typedef int64_t Int;
 #define D ((W + 63) / 64)                       /* words with a bit for each word of a state */
 #define CW ((CLAIMS + 63) / 64 + 1)             /* words with a bit for each claim */
 #define WAITING 16                              /* successors that wait for memory */
-#ifndef ROUNDS_PER_TICK
 #define ROUNDS_PER_TICK 64                      /* rounds of inner loops that count as a step */
-#endif
 #define RECENT (1 << 14)                        /* states that a worker remembers to have seen */
 
 typedef struct { u64 print, from, names, words; u32 action; u64 state[QUEUED ? W : 1]; } Waiting;

@@ -1,6 +1,5 @@
-/* Random walks over the states of an instance. This text follows steps.h. The searches that follow it
-   are its policies: they configure each walk, and choose where it starts and which states are kept.
-   roam.c samples states for inference, and novelty.h searches for violations.
+/* Random walks over the states of an instance. This text follows steps.h. roam.c configures each walk,
+   and chooses where it starts and which states are kept as samples for inference.
 
    A uniform walk uses up the ballots of a small instance before one is finished, and all nodes soon
    know everything. So each walk has its own configuration, as in swarm testing (Groce and others,
@@ -12,7 +11,7 @@
 #define PARKINGS 16                             /* how often that may happen before one step */
 
 /* See walk.py. An action is compiled to one function or a few. `ends`: the bit after each symbol.
-   `uses`: by symbol and function; 1 if it is read, 3 if it holds the function's messages. */
+   `uses`: by symbol and function; 1 if it is read. */
 typedef struct { u32 words, functions, groups; const u32 *ends; const u8 *uses, *rarity; const u64 *group, *code; } Instance;
 typedef struct { u32 word; u64 bits; } __attribute__((packed)) Flip;
 
@@ -21,8 +20,6 @@ typedef struct {
     Instance instance;
     u64 steps, sum;                             /* sum: of `live` */
     u32 *weight, *live;                         /* by function; live: 0 while it is known to be disabled */
-    int alone;                                  /* whether all groups but one are frozen */
-    u32 reply;                                  /* doublings of a handler's weight by a new message */
     struct { u64 seed; u32 power; } swarm;      /* one of 2^power bits is frozen, or none */
     struct { u64 seed, bits; } frozen[W];       /* cached by word */
     u64 parked[W];                              /* the bits of the groups that are frozen */
@@ -91,14 +88,13 @@ INLINE u64 frozen(Walker *r, u32 i) {
 }
 
 /* A race has one task wait while others run from start to end. So some groups are frozen for a while,
-   and in one walk the same ones are frozen most of the time, unless one group moves `alone`. */
+   and in one walk the same ones are frozen most of the time. */
 static void park(Walker *r) {
     u64 words = r->instance.words;
-    u32 moving = r->alone ? below(r, r->instance.groups) : 0;
     const u32 *first = r->grouped_words, *end = first + r->grouped;
     for (const u32 *i = first; i < end; i++) r->parked[*i] = 0;
     for (u32 g = 0; g < r->instance.groups; g++)
-        if (r->alone ? g != moving : below(r, 2 << scrambled(r->swarm.seed ^ g) % 3))
+        if (below(r, 2 << scrambled(r->swarm.seed ^ g) % 3))
             for (const u32 *i = first; i < end; i++) r->parked[*i] |= r->instance.group[g * words + *i];
 }
 
@@ -130,7 +126,7 @@ static void wake(Walker *r) {
         }
     r->sum = 0;
     for (u32 i = 0; i < functions; i++)
-        r->sum += r->live[i] = uses[i] ? r->weight[i] << uses[i] / 2 * r->reply : r->live[i];
+        r->sum += r->live[i] = uses[i] ? r->weight[i] : r->live[i];
 }
 
 /* Take one random step, if there is one. A function without one is not called again until `wake`. */

@@ -26,7 +26,6 @@ from accordant.heuristics import failed_searches
 from accordant.interrupts import interruptible, on_interrupt
 from accordant.model.claims import names_of, outline_claims, selected
 from accordant.model.system import Model
-from accordant.modelcheck.portfolio import Search
 from accordant.mutation.outputs import unaccepted_outputs
 from accordant.options.settings import VerifySettings
 from accordant.pipeline.calls import Call, Extras, Warnings, worker_pool
@@ -224,7 +223,7 @@ def run_stages(
         else:
             report = final_report(state)
         search = state.findings.search
-        deep = search.deep.bound if isinstance(search, Search) else search and search.bound
+        deep = search and search.bound
         return replace(report, seconds=time.monotonic() - start, deep=deep)
 
     # Claims of linearizability enter the stages as safety claims about their marks.

@@ -17,13 +17,13 @@ from accordant.frontend import compile_source
 from accordant.heuristics import heuristic
 from accordant.model.claims import assertions_of
 from accordant.model.system import Model
-from accordant.modelcheck.portfolio import Search, SearchOptions
+from accordant.modelcheck.novelty.search import NoveltySearch
 from accordant.verdict import Reachable
 
 _NETWORK: Final = re.compile(r"(?m)^network\b([^#\n]*)")
 
-_WORK_PER_STEP: Final = 0.5
-_MOST_WORK: Final = 12.0
+_WORK_PER_STEP: Final = 0.12
+_MOST_WORK: Final = 4.0
 """The work of the search grows with the length of the known execution, up to this."""
 
 
@@ -72,8 +72,7 @@ def _model(source: Source) -> Model:
 
 @lru_cache(16)  # a report is made again whenever a verdict arrives
 def _search(source: Source, name: str, sizes: tuple[tuple[str, int], ...], work: float) -> bool:
-    search = Search(_model(source), SearchOptions(shorter=0.01), [dict(sizes)])
-    if isinstance(search.find_violation(name, work), Reachable):
+    if NoveltySearch(_model(source), [dict(sizes)]).execution([name], work) is not None:
         return True
     if time_left() <= 0:
         raise OutOfTime

@@ -68,12 +68,17 @@ class Linear:
 
 
 @dataclass(frozen=True, slots=True)
-class _Comparison:
-    """`factor * now + rest <= 0`; the `query` finds the node and `rest`."""
+class Comparison:
+    """`factor * now + rest <= 0`, for the `variables` that meet a `condition`.
+
+    `row` has the node and `rest`.
+    """
 
     clock: Symbol
     factor: int
-    query: Query
+    variables: tuple[Var, ...]
+    condition: Term
+    row: tuple[Term, ...]
     of_timer: bool
 
     def threshold(self, rest: int) -> int:
@@ -97,15 +102,10 @@ class Ticks:
         self._model, self._layout = model, model.clocks
         self._action, self._trigger = action, action.trigger
         self._durations = durations(model)
-        self._comparisons = []
-        for form, condition in dict.fromkeys(_comparisons(model)):
-            assert form.clock is not None
-            row = (*form.clock.arguments, form.rest)
-            free = frozenset[Var]().union(*map(free_variables, (*row, condition)))
-            variables = tuple(sorted(free, key=str))
-            query = Query(Program((), indexes, sizes), (), variables, condition, (row,))
-            of_timer = not symbols_of(condition).isdisjoint(self._layout.deadlines)
-            self._comparisons.append(_Comparison(form.clock.symbol, form.factor, query, of_timer))
+        self._queries = [
+            (one, Query(Program((), indexes, sizes), (), one.variables, one.condition, (one.row,)))
+            for one in comparisons(model)
+        ]
 
     def __call__(self, state: Structure) -> Iterator[dict[Var, Value]]:
         """Yield the arguments of each tick."""
@@ -177,8 +177,8 @@ class Ticks:
     def thresholds(self, state: Structure, timers: bool = True) -> dict[Node, set[int]]:
         """Return the thresholds of each node, with or without the deadlines of `timers`."""
         found: dict[Node, set[int]] = {}
-        for comparison in (one for one in self._comparisons if timers or not one.of_timer):
-            for ((value, rest),) in comparison.query.run(state).values():
+        for comparison, query in (one for one in self._queries if timers or not one[0].of_timer):
+            for ((value, rest),) in query.run(state).values():
                 node, reading = (comparison.clock, value), comparison.threshold(rest)
                 if reading > self._now(state, node):
                     found.setdefault(node, set()).add(reading)
@@ -202,6 +202,18 @@ class Ticks:
 
 def _exact(state: Structure, node: Node) -> int:
     return cast(int, state.functions[node[0]][node[1],])
+
+
+def comparisons(model: Model) -> Iterator[Comparison]:
+    """Yield the comparisons with a clock in a model."""
+    assert model.clocks is not None
+    for form, condition in dict.fromkeys(_comparisons(model)):
+        assert form.clock is not None
+        row = (*form.clock.arguments, form.rest)
+        free = frozenset[Var]().union(*map(free_variables, (*row, condition)))
+        of_timer = not symbols_of(condition).isdisjoint(model.clocks.deadlines)
+        variables = tuple(sorted(free, key=str))
+        yield Comparison(form.clock.symbol, form.factor, variables, condition, row, of_timer)
 
 
 def _comparisons(model: Model) -> Iterator[tuple[Linear, Term]]:

@@ -16,7 +16,7 @@ from typing import Any, Protocol
 
 from accordant.finite.domains.quorums import evaluate_condition
 from accordant.finite.domains.set_quorums import enough_of
-from accordant.finite.structure import Row, Value
+from accordant.finite.structure import Row, Structure, Value
 from accordant.model.formulas.forms import quantified
 from accordant.model.formulas.membership import base_condition
 from accordant.model.formulas.substitute import substitute
@@ -176,6 +176,23 @@ def count_text(program: _Writer, found: Count) -> str:
     base = f"[{element} for {element} in {every} if {program.expression(found.inside)}]"
     quorums = program.carrier(found.member.arguments[1])
     return f"{program.constant(enough_of)}({relations}, {quorums}, {every}, {base}, {elements})"
+
+
+def succeeds(
+    state: Structure,
+    met: Symbol | None,
+    member: Symbol,
+    among: Sequence[Value],
+    base: Sequence[Value] | None,
+) -> bool:
+    """Whether a `Count` succeeds if exactly the elements `among` do not fail."""
+    members = state.relations[member]
+    every, sets = (state.carriers[sort] for sort in member.arguments)
+    if met is None:
+        return Listed()(members, sets, tuple(one for one in every if one not in among))
+    if base is None:
+        return enough(state.relations[met], members, among)
+    return enough_of(state.relations[met], members, sets, every, base, among)
 
 
 def counted(number: int, found: Count) -> Apply:

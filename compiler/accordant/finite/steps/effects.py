@@ -2,14 +2,33 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 
 from accordant.finite.fast.compiled import Program
 from accordant.finite.fast.indexes import Indexes
+from accordant.finite.fast.plans import Plan
 from accordant.finite.fast.propagate import propagated
 from accordant.finite.structure import Row, Structure, Value
 from accordant.model.system import Effect, Elements
 from accordant.model.term import FALSE, Sort, Term, Var
+
+
+def plan_query(
+    program: Plan,
+    given: tuple[Var, ...],
+    variables: tuple[Var, ...],
+    condition: Term,
+    rows: Sequence[Sequence[Term]],
+    leaf: Callable[[Sequence[Var], Sequence[Sequence[Term]]], list[str]],
+) -> None:
+    """Write a program that runs `leaf` with each solution of a condition, and some rows there."""
+    normalizer = program.normalizer
+    names = {variable: normalizer.fresh(variable) for variable in variables}
+    fresh = tuple(names.values())
+    values = [[normalizer.term(term, names) for term in row] for row in rows]
+    condition = propagated(normalizer.formula(normalizer.term(condition, names)))
+    if condition != FALSE:
+        program.collect(fresh, [condition], given, lambda: leaf(fresh, values))
 
 
 class Query:
@@ -23,21 +42,14 @@ class Query:
         condition: Term,
         rows: Sequence[Sequence[Term]] = (),
     ) -> None:
-        normalizer = program.normalizer
-        names = {variable: normalizer.fresh(variable) for variable in variables}
-        fresh = tuple(names.values())
-        values = [[normalizer.term(term, names) for term in row] for row in rows]
-        condition = propagated(normalizer.formula(normalizer.term(condition, names)))
-
         def row_of(terms: Sequence[Term]) -> str:
             return "(" + "".join(f"{program.expression(term)}, " for term in terms) + ")"
 
-        def leaf() -> list[str]:
-            return [f"found[{row_of(fresh)}] = [{', '.join(map(row_of, values))}]"]
+        def leaf(solution: Sequence[Var], values: Sequence[Sequence[Term]]) -> list[str]:
+            return [f"found[{row_of(solution)}] = [{', '.join(map(row_of, values))}]"]
 
         program.lines.append("found = {}")
-        if condition != FALSE:
-            program.collect(fresh, [condition], given, leaf)
+        plan_query(program, given, variables, condition, rows, leaf)
         program.lines.append("return found")
         _, self.run = program.build()
 

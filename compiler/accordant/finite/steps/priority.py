@@ -41,7 +41,8 @@ from accordant.model.term import (
 class HandlerPriority:
     """For each action by name, the `earlier` handlers of its event.
 
-    Those that depend on an answer are not among them: they may leave the event to the next.
+    `takers` are all the ways in which these can accept it. Those that depend on an answer are
+    not among them: they may leave the event to the next.
     """
 
     def __init__(self, model: Model, copies: Mapping[str, str] | None = None) -> None:
@@ -50,14 +51,14 @@ class HandlerPriority:
         own = {action.name: _earlier(model, action) for action in model.actions}
         names = copies or {name: name for name in own}
         self.earlier = {copy: own[name] for copy, name in names.items()}
-        self._takers = {
+        self.takers = {
             name: [taker for handler in handlers for taker in handler.takers]
             for name, handlers in self.earlier.items()
         }
 
     def take(self, state: Structure, action: Action, arguments: Mapping[Var, Value]) -> bool:
         """Whether an earlier handler accepts the event of a step, whatever it might ask."""
-        for earlier in self._takers[action.name]:
+        for earlier in self.takers[action.name]:
             known = {earlier.node: arguments[action.node]}
             for own, other in zip(event_inputs(action), event_inputs(earlier), strict=True):
                 known[other] = arguments[own]

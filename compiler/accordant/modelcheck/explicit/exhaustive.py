@@ -1,7 +1,8 @@
 """`explore`: exhaustive breadth-first search of growing instances.
 
 Any instance may be too large to finish, so each is first *probed* with a limited amount of work.
-Novelty search of larger instances takes turns with the probes. See `Schedule` for the order.
+Novelty search of larger instances takes turns with the probes. Where bit vectors cannot hold the
+spec, all runs within a budget take their place. See `Schedule` for the order.
 
 There is no partial-order reduction. Invariants mention nearly every variable, so it could skip
 little, and it would lose the shortest counterexample. `benchmarks.commuting` gives its best case.
@@ -22,14 +23,13 @@ from typing import Literal, TypeAlias, assert_never
 
 from msgspec.structs import replace
 
-from accordant.deadline import Deadline, OutOfTime, limited, meter
+from accordant.deadline import Deadline, OutOfTime, allowance, limited, meter
 from accordant.finite.domains.clock_taint import has_ticks
 from accordant.finite.domains.settings import KINDS_WORK, untried_settings, with_all_kinds
 from accordant.finite.structure import Structure
 from accordant.model.system import Model
 from accordant.modelcheck.agenda import Agenda, Entry
 from accordant.modelcheck.explicit.breadth_first import Broken, EvaluatedVisit, Visit
-from accordant.modelcheck.explicit.deep import DeepSearch, deep_work, joined
 from accordant.modelcheck.explicit.few_values import few_values
 from accordant.modelcheck.explicit.growth import Growth
 from accordant.modelcheck.explicit.searched import Searched, searched
@@ -45,12 +45,14 @@ from accordant.modelcheck.instances.needs import (
     minimum_sizes,
 )
 from accordant.modelcheck.instances.scope import TICKS, Scope
+from accordant.modelcheck.novelty.budgets import deep_work, has_wide_states
+from accordant.modelcheck.novelty.search import NoveltySearch
 from accordant.modelcheck.untimed import claims, retimed, simplified, untimed
 from accordant.native.build import NO_COMPILER as NO_COMPILER
 from accordant.native.build import NoCompiler
 from accordant.native.engine import BY_INSTANTS, BY_OFFSETS, BY_RANGE, Limits, Progress, Stop
 from accordant.turns import Turns, interleave
-from accordant.verdict import DeepBound, Reachable
+from accordant.verdict import DeepBound, Reachable, joined
 
 _PROBING = 60.0
 """Without a time limit, instances are probed as if there were this one."""
@@ -63,6 +65,13 @@ _EXTRA = 1 << 32
 
 _BEFORE_DEEP = 1.0
 """The work that probes have before novelty search begins. Most small specs are finished by then."""
+
+_HOPELESS, _MOST_HOPELESS = 0.1, 6.0
+"""If no useful instance of a spec with wide states is complete after this share of the time limit,
+or so much work, bit vectors cannot hold it."""
+
+_FOR_RUNS, _RUNS_TURN = 0.9, 2.0
+"""The share of the time that is left for all runs within a budget, and the work of their turns."""
 
 _ALONE = 4.0
 _ALONE_SECONDS = 20.0
@@ -205,7 +214,7 @@ class Turn:
     `induction`: whether an unfinished probe also looks for a counterexample to induction. A turn
     that is not `reduced` looks for a violation that few values and zones leave out. One with
     `all_kinds` looks for one that needs other values of the settings. A `deep` turn is so much work
-    of novelty search, which chooses its own instances.
+    of novelty search, which chooses its own instances, and with `all_runs` of that enumeration too.
     """
 
     number: int
@@ -216,6 +225,7 @@ class Turn:
     reduced: bool = True
     all_kinds: bool = False
     deep: float | None = None
+    all_runs: bool = False
 
     def take(
         self,
@@ -264,16 +274,30 @@ def _unless_stopped(known: Seen, until: float | None, run: Callable[[], Seen]) -
 
 def _deep_turn(model: Model, options: ExploreOptions, turn: Turn, until: float | None) -> Seen:
     """Return what novelty search finds, and a shortest execution if that is soon found too."""
+    from accordant.modelcheck.novelty.all_runs import AllRuns
+
     assert turn.deep is not None
     needs = claim_needs(model, options.claims)
     lemmas = {p.name for p in model.properties if p.kind == "invariant"}
     seed = options.seed * _EXTRA + turn.number
-    search = DeepSearch(model, needs.values(), seed, options.sizes or {})
-    result = search.violation([name for name in needs if name not in lemmas] or [*needs], turn.deep)
-    seen = Seen(Visited(turn.scope, 0, 0, 0, False), "done", deep=search.bound)
-    if result is None:
+    search = NoveltySearch(model, needs.values(), seed, options.sizes or {})
+    names, deadline = (
+        [name for name in needs if name not in lemmas] or [*needs],
+        allowance(turn.deep),
+    )
+    runs, found = AllRuns(search, names, options.sizes or {}, options.memory), None
+    while found is None and deadline.remaining > 0:
+        before = meter().done
+        found = next(search.violations(names, min(_RUNS_TURN / 2, deadline.work_left)), None)
+        if found is None and turn.all_runs:
+            found = runs.violation(min(_RUNS_TURN, deadline.work_left))
+        if meter().done == before:
+            break
+    bound = search.bound and replace(search.bound, runs=runs.bound)
+    seen = Seen(Visited(turn.scope, 0, 0, 0, False), "done", deep=bound)
+    if found is None:
         return seen
-    scope, found = result
+    scope = search.instances[found.name]
     if len(model.actions) <= _FEW_ACTIONS:
         alone = dataclasses.replace(options, claims=[found.name], saved=None)
         found = look(model, scope, alone, until, searching=_SHORTEST).found or found
@@ -289,9 +313,13 @@ class Schedule:
     the unfinished instances are searched to their end in order, those that `Growth` finds futile
     last. The first and the last instance also get a short turn without reductions, and one with
     all kinds of values of the settings. These can only refute.
+
+    If the first probes show that bit vectors cannot hold the spec, all runs within a budget get
+    most of the time. Novelty search has one seed for each of the `workers`.
     """
 
-    def __init__(self, model: Model, options: ExploreOptions) -> None:
+    def __init__(self, model: Model, options: ExploreOptions, workers: int = 1) -> None:
+        self._workers = workers
         self.seen: dict[int, Seen] = {}
         self._model, self._options = model, options
         self._deadline = Deadline(options.seconds)
@@ -321,6 +349,9 @@ class Schedule:
             for count, turn in enumerate(filter(None, interleave((), self._choose))):
                 yield turn
                 yield from () if count else self._unreduced(turn.scope)
+                if self._is_hopeless:
+                    yield from self._deep_turn(turn.scope, all_runs=True)
+                    break
                 if self._probed >= max(_BEFORE_DEEP, sum(self._deep_turns)):
                     yield from self._deep_turn(turn.scope)
         elif first and self._seconds >= _ALONE_SECONDS and (only := self._agenda.choose()):
@@ -356,12 +387,25 @@ class Schedule:
                 yield number, scope
         yield from futile
 
-    def _deep_turn(self, scope: Scope) -> Iterator[Turn]:
-        """Yield a turn of novelty search. Each has twice the work of the last, and another seed."""
-        if self._needs and not self._stopped and self._deadline.remaining > 0:
+    @property
+    def _is_hopeless(self) -> bool:
+        whole = (seen.visited for seen in self.seen.values() if seen.visited.complete)
+        return (
+            self._probed >= min(_MOST_HOPELESS, _HOPELESS * self._seconds)
+            and has_wide_states(self._model)
+            and not any(one.states and not self._growth.lacking(one.scope) for one in whole)
+        )
+
+    def _deep_turn(self, scope: Scope, all_runs: bool = False) -> Iterator[Turn]:
+        """Yield turns of novelty search. They have twice the work of the last, and other seeds."""
+        if self._needs and not self._stopped and (seconds := self._deadline.remaining) > 0:
             count = len(self._deep_turns)
-            self._deep_turns.append(work := deep_work(self._model) * 2**count)
-            yield Turn(_EXTRA + count, scope, self._deadline.remaining, deep=work)
+            work = self._seconds if all_runs else deep_work(self._model) * 2**count
+            self._deep_turns.append(work)
+            seconds *= _FOR_RUNS if all_runs else 1
+            for worker in range(self._workers):
+                number = _EXTRA + count * self._workers + worker
+                yield Turn(number, scope, seconds, deep=work, all_runs=all_runs and not worker)
 
     def _unreduced(self, scope: Scope) -> Iterator[Turn]:
         due = not self._stopped and self._deadline.remaining > 0

@@ -42,7 +42,7 @@ def explore_shared(
     when all instances before it were searched, so the smallest is reported here as well.
     """
     until = math.inf if options.seconds is None else time.monotonic() + options.seconds
-    schedule = Schedule(model, options)
+    schedule = Schedule(model, options, pool.size)
     ending: Ending = "done"
 
     def pieces() -> Iterator[Piece[Turn]]:

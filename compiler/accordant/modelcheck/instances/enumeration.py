@@ -16,7 +16,6 @@ from accordant.finite.domains.integers import counter_literals
 from accordant.finite.domains.links import burst
 from accordant.model.sorts import OpaqueSort, RoleSort
 from accordant.model.system import Linearizability, Model
-from accordant.model.term import INT
 from accordant.modelcheck.instances.needs import Needs, claim_needs
 from accordant.modelcheck.instances.needs import meets as meets_needs
 from accordant.modelcheck.instances.scope import (
@@ -146,37 +145,17 @@ def novelty_scopes(
     yield from found
 
 
-def deep_scopes(
-    model: Model, needs: Sequence[Needs] = (), given: Mapping[str, int] = {}
-) -> Iterator[tuple[Scope, ...]]:
-    """Yield the instances of novelty search in C, each with smaller ones in case it is too large.
+def run_scope(model: Model, needs: Sequence[Needs], given: Mapping[str, int] = {}) -> Scope | None:
+    """Return the instance whose runs are enumerated: three voters, and two nodes of other roles.
 
-    They have more ordered values than can be searched completely. First come three voters and two
-    nodes of other roles, then four voters, then three of everything. One node can run many tasks,
-    so a spec with tasks begins with one of each other role, and with two and then three values.
-    Peers without a quorum begin with three nodes too, if no other role has several. The `given`
-    sizes come before all this.
+    Tasks interact most on one key, so with them it has only the keys that the claims need.
     """
     voters = voters_of(model) & LEAST.by_name(model).keys()
     most = {name: max(need.get(name, 1) for need in needs) for need in needs for name in need}
-    most = {name: size for name, size in most.items() if name not in given}
-    seen: set[Scope] = set()
-    links = max(3, burst(model))
-    plans = [(3, 2, 2), (4, 2, 2), (3, 3, 3)]
-    if model.tasks:
-        plans = [(3, 1, 2), (3, 1, 3), *plans]
-    elif not voters and sum(d.sort not in model.singles for d in model.sorts_of(RoleSort)) == 1:
-        plans = [(3, 3, 2), *plans]
-    for voting, others, values in plans:
-        fixed = {name: voting for name in voters if not is_single(model, name)} | {**given}
-        own = Sizes(others, values, 0, 3, link=links, call=max(1, others - 1))
-        own = own._replace(integer=given.get(INT.name, 0))
-        sizes = (own._replace(ordered=n, fresh=n - 1) for n in (6, 5, 4, 3, 2))
-        named = dict.fromkeys(_enlarged(_named(model, one, fixed), most) for one in sizes)
-        for scope in with_parameters(model, next(iter(named)), given=given):
-            if scope not in seen:
-                seen.add(scope)
-                yield tuple(Scope(one, scope.parameters) for one in named)
+    fixed = {name: 3 for name in voters if not is_single(model, name)} | {**given}
+    sizes = Sizes(2, 1 if model.tasks else 2, 6, 3, link=max(2, burst(model)), fresh=8, call=2)
+    named = _enlarged(_named(model, sizes, fixed), {n: most[n] for n in most.keys() - given})
+    return next(with_parameters(model, named, given=given), None)
 
 
 def with_fewer_voters(model: Model, scope: Scope) -> Iterator[Scope]:

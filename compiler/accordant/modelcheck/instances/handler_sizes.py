@@ -8,12 +8,11 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator
 
-from accordant.deadline import allowance, time_left
+from accordant.deadline import time_left
 from accordant.heuristics import heuristic
 from accordant.model.sorts import OpaqueSort, OrderedSort, RoleSort
 from accordant.model.system import Model
 from accordant.modelcheck.armed import with_armed_timers
-from accordant.modelcheck.explicit.deep import DeepSearch
 from accordant.modelcheck.handlers import handler_name, handlers, marked
 from accordant.modelcheck.instances.enumeration import search_scopes, with_fewer_voters
 from accordant.modelcheck.instances.scope import Scope
@@ -77,12 +76,9 @@ class HandlerSizes:
             for found in [*search.violations(names, _WALKS)]:
                 names.remove(found.name)
                 yield found.name, self._least(model, found.name, search.instances[found.name])
-        deep = DeepSearch(model, seed=self._seed)
-        budget = allowance(_DEEP)
-        while names and (result := deep.violation(names, budget.work_left)) is not None:
-            scope, found = result
-            names.remove(found.name)
-            yield found.name, self._least(model, found.name, scope)
+        deep = NoveltySearch(model, seed=self._seed)
+        for found in deep.violations(names, _DEEP) if names else ():
+            yield found.name, self._least(model, found.name, deep.instances[found.name])
 
     def _least(self, model: Model, name: str, scope: Scope) -> Scope:
         """Look for an action with fewer voters. Each one makes a check many times larger.

@@ -303,7 +303,7 @@ class _Survey:
         with heuristic("the deep search"):
             for found in search.deep_violations([self._claim.name], _DEEP_WORK):
                 return confirmed(derived, found)
-            has_begun = search.deep.bound is not None and search.deep.bound.steps > 0
+            has_begun = search.novelty.steps > 0
             obstacle = "" if has_begun else "no larger instance could be searched"
         long, histories = LongHistories(self._model, self._claim, seed, self._sizes), None
         with heuristic("the search for long histories"):
@@ -314,7 +314,7 @@ class _Survey:
             return verdict
         if time_left() <= 0:
             raise OutOfTime
-        if (probed := None if obstacle else search.deep.bound) is not None:
+        if (probed := None if obstacle else search.novelty.bound) is not None:
             sizes = (f"{one}, up to {count} operations" for one in probed.sizes)
             probed = replace(probed, sizes=tuple(sizes))
         obstacle = obstacle or ("" if histories else "no long history could be checked")

@@ -24,6 +24,7 @@ from accordant.deadline import Deadline, allowance, spend
 from accordant.finite.runs.histories import History, SequentialObject
 from accordant.finite.steps.successors import machine
 from accordant.finite.structure import Structure
+from accordant.heuristics import heuristic
 from accordant.model.system import Linearizability, Model
 from accordant.modelcheck.instances.enumeration import novelty_scopes
 from accordant.modelcheck.instances.scope import Scope, drawn_sorts
@@ -32,7 +33,7 @@ from accordant.modelcheck.linearizability.slots import identifier_sorts
 from accordant.modelcheck.novelty.executions import replayed, step_to
 from accordant.modelcheck.novelty.instances import initial_states, with_drawn_constants
 from accordant.modelcheck.novelty.stepper import Point, Stepper
-from accordant.modelcheck.novelty.walks import Walker
+from accordant.modelcheck.novelty.walks import FAULTS, walk
 from accordant.modelcheck.replay import ReplayError
 from accordant.modelcheck.shortening import with_fewer_values
 from accordant.modelcheck.shrinking import shrunk
@@ -50,10 +51,9 @@ _STEPS: Final = 600
 _STRETCHES: Final = (8, 30, 100)
 """After one of these numbers of steps, a walk draws new rates. So it has runs of one operation."""
 
-_FREE: Final = 0.3
-"""The share of the walks with any number of faults, which leave many operations unanswered."""
-
 _BOUNDS: Final = Bounds(steps=5_000, stored=5_000)
+
+_SHORTENING: Final = "the shortening of a counterexample"
 
 _RECORD, _ORDER = 2e-5, 1e-5
 """The work of recording a step, and that of a step of the checker."""
@@ -116,17 +116,16 @@ class LongHistories:
         """Return the points of a random execution, and its history."""
         stepper, rng = self._stepper, self._rng
         path, history = [stepper.first(start)], History(machine(self._model), self._claim)
-        walker = Walker(stepper, path[0], rng, (), is_free=rng.random() < _FREE)
-        length = 0
+        length, faults = 0, rng.choice(FAULTS)
         while length < len(path) <= _STEPS and len(history.calls) < LONGEST:
             length = len(path)
-            for last in islice(walker.walk(path[-1]), rng.choice(_STRETCHES)):
+            for last in islice(walk(stepper, path[-1], rng, faults), rng.choice(_STRETCHES)):
                 for point in _since(path[-1], last):
                     _record(history, path[-1].state, step_to(point), len(path))
                     path.append(point)
                 if len(history.calls) >= LONGEST:
                     break
-        self._spend()
+        stepper.spend()
         return path[1:], history
 
     def _is_illegal(self, history: History, start: Structure) -> bool | None:
@@ -152,13 +151,12 @@ class LongHistories:
         """Return an execution with as few of the steps as possible. Raises `ReplayError`."""
         stepper, first = self._stepper, path[0].before
         assert first is not None
-        stepper.paused = None
 
         def attempt(steps: Sequence[Point]) -> list[Point] | None:
             point = first
             for like in steps:
                 point = stepper.again(point, like) or point
-            self._spend()
+            stepper.spend()
             fewer = point.path()
             states = [start, *(one.state for one in fewer)]
             return fewer if self._violates(states, map(step_to, fewer)) else None
@@ -166,16 +164,16 @@ class LongHistories:
         def violates(trace: Trace) -> bool:
             return self._violates(trace.states, trace.steps)
 
-        trace = replayed(self._model, start, shrunk(path, attempt)[-1])
+        shortest = ""
+        with heuristic(_SHORTENING):  # if that is stopped, the claim must not pass
+            path, shortest = shrunk(path, attempt), ", no single step can be removed"
+        trace = replayed(self._model, start, path[-1])
         if trace is None or not violates(trace):
             raise ReplayError("a history that is not linearizable does not replay")
-        scope, trace = with_fewer_values(self._model, scope, trace, violates)
-        bound = f"with {scope.describe(self._model)}, no single step can be removed"
+        with heuristic(_SHORTENING):
+            scope, trace = with_fewer_values(self._model, scope, trace, violates)
+        bound = f"with {scope.describe(self._model)}{shortest}"
         return Reachable(self._claim.name, replace(trace, parameters=scope.parameters), bound)
-
-    def _spend(self) -> None:
-        spend(self._stepper.work)
-        self._stepper.work = 0.0
 
 
 def _since(earlier: Point, point: Point) -> list[Point]:

@@ -34,7 +34,6 @@ from accordant.model.system import (
     TimedOut,
 )
 from accordant.model.term import INT, TRUE
-from accordant.modelcheck.explicit.deep import joined
 from accordant.modelcheck.instances.enumeration import paired_scopes, probe_scopes
 from accordant.modelcheck.instances.initial_states import starts
 from accordant.modelcheck.instances.scope import BUDGETS, Scope, with_parameters
@@ -43,13 +42,14 @@ from accordant.modelcheck.liveness.concrete.lassos import Lassos
 from accordant.modelcheck.liveness.instances import Survey, with_sets
 from accordant.modelcheck.liveness.possible import counts
 from accordant.modelcheck.liveness.probe_graph import ProbeGraph
+from accordant.modelcheck.novelty.description import Goal
 from accordant.modelcheck.novelty.instances import Instance, initial_states
 from accordant.modelcheck.novelty.stalls import Candidate, Stalls
 from accordant.modelcheck.novelty.stepper import Point
 from accordant.native.build import NoCompiler, TooLarge
-from accordant.verdict import DeepBound, Reachable, Unknown
+from accordant.verdict import DeepBound, Reachable, Unknown, joined
 
-_WORK: Final = 5.0
+_WORK: Final = 2.0
 """The work of the search and of its false candidates, without compiling."""
 
 _ROUNDS: Final = 2
@@ -138,7 +138,7 @@ class _Search:
                 break
             working_on(f"deep states with {shown[-1].describe(survey.model)}")
             seed = self._rng.getrandbits(32)
-            stalls = Stalls(model, goal, is_fair, [*self._graphs], seed, goal is not claim)
+            stalls = Stalls(model, Goal(goal, is_fair, goal is not claim), [*self._graphs], seed)
             for candidate in self._candidates(stalls, _WORK * len(shown)):
                 if found := self._with_times(candidate) or self._in_graph(candidate):
                     return found
@@ -146,6 +146,9 @@ class _Search:
                     return None
             survey.deadline.check()  # a limit may have cut the search short
             self.was_due |= stalls.was_due
+            self.obstacle = (
+                self.obstacle if stalls.obstacle is None else stalls.obstacle.explanation
+            )
             if (bound := stalls.bound) is not None:
                 sizes = tuple(scope.describe(survey.model) for scope in shown)
                 self.bounds.append(DeepBound(sizes, bound.steps, bound.depth))
@@ -227,7 +230,7 @@ class _Search:
         except TooLarge:
             self.obstacle = _NO_INSTANCE
         except NoCompiler as error:
-            self.obstacle = f"{error}; `pip install ziglang` provides one"
+            self.obstacle = error.explanation
         except OutOfTime:
             self._survey.deadline.check()
             self.obstacle = _NO_INSTANCE

@@ -48,18 +48,18 @@ class Clocks:
         self.durations = durations(model)
         self._stored = [symbol for symbol in self.timed if symbol.kind == "variable"]
         self._nodes: list[Node] = []
-        self._fast: frozenset[Node] = frozenset()
+        self.fast: frozenset[Node] = frozenset()
         self._arguments: dict[Var, Value] = {}
 
-    def renew(self, start: Structure) -> None:
-        """Choose the clocks that run fast."""
+    def renew(self, start: Structure, drifts: bool = True) -> None:
+        """Choose the clocks that run fast; all of them unless it `drifts`."""
         clocks, rng = self.layout.clocks, self._rng
         self._nodes = [(c, node) for c in clocks for node in start.carriers[c.arguments[0]]]
-        share = rng.choice((1.0, 0.5))
-        self._fast = frozenset(node for node in self._nodes if rng.random() < share)
-        if (arguments := self._ticks.arguments(start, 1, self._fast)) is None:
-            self._fast = frozenset()  # with many nodes, an instance has only the small sets
-            arguments = self._ticks.arguments(start, 1, self._fast) or {}
+        share = rng.choice((1.0, 0.5)) if drifts else 1.0
+        self.fast = frozenset(node for node in self._nodes if rng.random() < share)
+        if (arguments := self._ticks.arguments(start, 1, self.fast)) is None:
+            self.fast = frozenset()  # with many nodes, an instance has only the small sets
+            arguments = self._ticks.arguments(start, 1, self.fast) or {}
         self._arguments = arguments
 
     def now(self, state: Structure, node: Node) -> int:
@@ -73,7 +73,7 @@ class Clocks:
         amount = self._amount(state, (clock, node), reading)
         if not self.layout.bounded:  # then a timer may be late, and whole milliseconds read better
             amount = -(-amount // NANOSECONDS) * NANOSECONDS
-        return self._row(amount) if amount > 0 else None
+        return self.row(amount) if amount > 0 else None
 
     def drawn(self, state: Structure) -> Row:
         """Return the arguments of a tick. Earlier moments are more likely."""
@@ -91,7 +91,7 @@ class Clocks:
             moments = [(node, now + rng.choice((duration, duration, duration // 2)))]
         shift = rng.choice((0, 0, 0, -1, 1))
         amounts = sorted({max(1, self._amount(state, own, time + shift)) for own, time in moments})
-        return self._row(amounts[0] if rng.random() < 0.5 else rng.choice(amounts))
+        return self.row(amounts[0] if rng.random() < 0.5 else rng.choice(amounts))
 
     def allowed(self, state: Structure) -> Row | None:
         """Return the arguments of a tick that keeps the bounds on delays, mostly a longest one."""
@@ -102,7 +102,8 @@ class Clocks:
 
     def _amount(self, state: Structure, node: Node, reading: int) -> int:
         gap = reading * self.layout.units - cast(int, state.functions[node[0]][node[1],])
-        return -(-gap // self.layout.rates[node in self._fast])
+        return -(-gap // self.layout.rates[node in self.fast])
 
-    def _row(self, amount: int) -> Row:
+    def row(self, amount: int) -> Row:
+        """Return the arguments of a tick of so many nanoseconds."""
         return tuple(amount if v.sort == INT else self._arguments[v] for v in self._tick.parameters)

@@ -2,20 +2,42 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
-from dataclasses import replace
-from typing import cast
+from collections.abc import Callable, Iterator, Sequence
+from copy import copy
+from dataclasses import dataclass
+from typing import NamedTuple, TypeVar, cast
 
-from accordant.deadline import spend
 from accordant.finite.structure import Structure
 from accordant.finite.unbounded import with_further_value
 from accordant.model.clocks import NANOSECONDS
 from accordant.model.system import Model
 from accordant.model.term import INT
+from accordant.modelcheck.novelty.instances import Instance
+from accordant.modelcheck.novelty.moves import Move
 from accordant.modelcheck.novelty.stepper import Point, Stepper
 from accordant.modelcheck.replay import ReplayError, is_broken, replay, violations
 from accordant.modelcheck.shrinking import shrunk
 from accordant.verdict import Step, Trace
+
+
+@dataclass(slots=True)
+class CompiledStep:
+    """A step whose `values` and `message` are as C has them."""
+
+    move: Move
+    values: tuple[int, ...]
+    message: int
+
+
+class Found(NamedTuple):
+    """A `point` of a search, whose path begins with the initial state `start` of an `instance`."""
+
+    instance: Instance
+    start: Structure
+    point: Point
+
+
+_Step = TypeVar("_Step", bound=Point | CompiledStep)
 
 
 def is_certain(stepper: Stepper, point: Point) -> bool:
@@ -26,14 +48,30 @@ def is_certain(stepper: Stepper, point: Point) -> bool:
     return is_broken(stepper.model, point.broken, trace)
 
 
-def shortest(stepper: Stepper, last: Point) -> Point:
-    """Return the end of a path with fewer steps to the same violation, and rounder ticks.
+def shortest(
+    path: Sequence[_Step],
+    attempt: Callable[[Sequence[_Step]], list[_Step] | None],
+    tick: Move | None,
+) -> list[_Step]:
+    """Return a path with fewer steps to the same violation, and rounder ticks.
 
-    When a step is left out, the later ones adapt: they get other terms, answers and times.
+    `attempt` takes steps that are most like some others, and returns those up to the violation.
     """
+    best = shrunk(path, attempt)
+    for number in reversed(range(len(best))):
+        for ticks in _rounder(tick, best, number):
+            other = attempt([*best[:number], *ticks])
+            if other is not None and len(other) <= number + len(ticks):
+                best = other
+                break
+    return best
+
+
+def with_fewer_steps(stepper: Stepper, last: Point) -> Point:
+    """Return the end of the `shortest` path to a violation that a walk in Python has found."""
     if last.broken is None or not (path := last.path()):
         return last
-    first, stepper.paused = path[0].before, None
+    first = path[0].before
     stepper.watch((last.broken,))
 
     def attempt(steps: Sequence[Point]) -> list[Point] | None:
@@ -43,26 +81,18 @@ def shortest(stepper: Stepper, last: Point) -> Point:
             point = stepper.again(point, like) or point
             if point.broken:
                 break
-        spend(stepper.work)
-        stepper.work = 0.0
+        stepper.spend()
         return point.path() if point.broken else None
 
-    best = shrunk(path, attempt)
-    for number in reversed(range(len(best))):
-        for ticks in _rounder(stepper, best, number):
-            other = attempt([*best[:number], *ticks])
-            if other is not None and len(other) <= number + len(ticks):
-                best = other
-                break
-    return best[-1] if is_certain(stepper, best[-1]) else last
+    return shortest(path, attempt, stepper.tick)[-1]
 
 
-def _rounder(stepper: Stepper, path: Sequence[Point], number: int) -> Iterator[list[Point]]:
+def _rounder(tick: Move | None, path: Sequence[_Step], number: int) -> Iterator[list[_Step]]:
     """Yield the rest of a path with a rounder amount for its first step, if that is a tick.
 
     It then also takes the place of a tick that follows at once.
     """
-    if (tick := stepper.tick) is None or number >= len(path) or path[number].move is not tick:
+    if tick is None or number >= len(path) or path[number].move is not tick:
         return
     first, *rest = path[number:]
     place = next(place for variable, place in tick.places.items() if variable.sort == INT)
@@ -74,7 +104,9 @@ def _rounder(stepper: Stepper, path: Sequence[Point], number: int) -> Iterator[l
         for grain in (*(milliseconds * NANOSECONDS for milliseconds in (1000, 100, 10, 1)), 1):
             if (rounded := -(-whole // grain) * grain) <= max(2 * whole, NANOSECONDS):
                 values = (*first.values[:place], rounded, *first.values[place + 1 :])
-                yield [replace(first, values=values), *later]
+                rounder = copy(first)
+                rounder.values = values
+                yield [rounder, *later]
 
 
 def execution(stepper: Stepper, start: Structure, last: Point) -> Trace:

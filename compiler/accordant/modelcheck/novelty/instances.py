@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from random import Random
 from typing import cast
@@ -15,13 +15,15 @@ from accordant.finite.steps.successors import initial_structure
 from accordant.finite.structure import Structure
 from accordant.model.sorts import SetSort
 from accordant.model.system import Model
-from accordant.model.term import INT, symbols_of
+from accordant.model.term import INT, Sort, symbols_of
 from accordant.modelcheck.instances.initial_states import starts
 from accordant.modelcheck.instances.scenario_carriers import small_sets
 from accordant.modelcheck.instances.scope import Scope, carriers
-from accordant.modelcheck.novelty.stepper import Point
 from accordant.modelcheck.novelty.values import Inputs
 from accordant.verdict import Step
+
+_DOUBTS = 3
+"""After so many violations that only the end of an instance causes, a claim is dropped there."""
 
 _START = 1e-3
 """The work of an initial state."""
@@ -31,10 +33,11 @@ _START = 1e-3
 class Instance:
     """A `scope` with its `weight` in the sharing of work, and what its searches have left.
 
-    `starts`: its initial states, once they are known. `path`: steps whose states every search
-    begins with. `points`: some of the last search, which began at `start`.
+    `starts`: its initial states, once they are known. `path`: steps at whose states the walks in
+    Python begin. `used`: the greatest values of the ordered sorts in the last search, as places.
     `doubts`: for each claim, the violations that only the end of the instance caused.
     `exhausted`: grows with each search that runs out of novel states, and falls with each other.
+    `untaken`: the share of another instance's moves that it seems to lack, as with too few keys.
     """
 
     scope: Scope
@@ -44,14 +47,19 @@ class Instance:
     work: float = 0.0
     steps: int = 0
     exhausted: int = 0
-    start: Structure | None = None
-    points: Sequence[Point] = ()
+    untaken: float = 0.0
+    used: Mapping[Sort, int] = field(default_factory=dict)
     doubts: Counter[str] = field(default_factory=Counter)
+
+    def open(self, names: Iterable[str]) -> list[str]:
+        """Return those of some claims that are still searched here."""
+        return [name for name in names if self.doubts[name] < _DOUBTS]
 
     @property
     def due(self) -> float:
         """The instance for which this is least has the next turn."""
-        return (self.work + 0.01) * (1 + self.exhausted / 4) / self.weight
+        idleness = min(self.exhausted / 100, 3) ** 2 + 10 * self.untaken
+        return (self.work + 0.01) * (1 + idleness) / self.weight
 
 
 def initial_states(model: Model, scope: Scope, deadline: Deadline) -> list[Structure]:

@@ -123,8 +123,6 @@ class Move:
         self.is_random = any(not tested.isdisjoint(variables) for variables, _ in self.drawn)
         self.places = {parameter: n for n, parameter in enumerate(action.parameters)}
         self.least = [self.places[v] for v in _least(model, action) if v in self.places]
-        ordered = model.orders.keys() - {model.positions}
-        self.ordered = [(n, v.sort) for v, n in self.places.items() if v.sort in ordered]
         self._guard_size = sum(
             size_of(test) for test in (action.guard, *action.definitions.values())
         )
@@ -144,15 +142,15 @@ class Move:
         ]
         return min(labels, key=lambda one: (one[1] == "Up", one[1] == "none"), default=None)
 
+    def given(self, bound: tuple[Var, ...]) -> tuple[Var, ...]:
+        """Return the parameters that the search supplies: these, the drawn ones, the positions."""
+        return (*bound, *(v for variables, _ in self.drawn for v in variables), *self.positions)
+
     def guard(self, bound: tuple[Var, ...]) -> tuple[Guard, tuple[int, ...]]:
         """Return the guard, and its arguments as places among the bound, drawn and positions."""
         if (known := self._guards.get(bound)) is None:
             spend(_COMPILING * self._guard_size)
-            given = (
-                *bound,
-                *(v for variables, _ in self.drawn for v in variables),
-                *self.positions,
-            )
+            given = self.given(bound)
             ordered = tuple(v for v in self.action.parameters if v in given)
             guard = self._machine.programs.guard(self.action, ordered, ranged=False)
             known = self._guards[bound] = guard, tuple(map(given.index, ordered))

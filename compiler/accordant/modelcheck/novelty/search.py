@@ -1,9 +1,9 @@
-"""The novelty search of a model: many short searches, each with its own instance, rates and views.
+"""The search for violations on real values: short random walks from an archive of novel states.
 
 Only the numbers of nodes and of opaque values are chosen. Integers, lists and links can be large,
-and an ordered sort gets more values once a search has used its last one. Most depends on the random
-choices of a search, so many short ones beat a long one. Often a search begins with some points of
-the one before, so that a rare state of one view is varied in another. Others begin at a rare step.
+and an ordered sort gets more values once a search has used its last one. The method is in
+`native/concrete`. This module shares the work among instances, and decides when to compile. Until
+then, and without a compiler, it takes plain `walks` in Python.
 
 It is a heuristic. An execution counts only after it has been replayed in the model, and no verdict
 depends on what it does not find. Limits count work, so the seed determines the result.
@@ -14,15 +14,16 @@ Needed by benchmarks/broken/wraft_term_falls.accord.
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
-from functools import cached_property, partial
+from functools import cached_property
 from itertools import count, islice
 from random import Random
-from typing import Final, NamedTuple
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from msgspec.structs import replace
 
 from accordant.deadline import Deadline, OutOfTime, allowance, meter, spend
 from accordant.finite.steps.priority import HandlerPriority
+from accordant.finite.structure import Structure
 from accordant.model.claims import supporting_claims
 from accordant.model.system import Model, Ticked
 from accordant.model.term import Symbol
@@ -30,60 +31,52 @@ from accordant.modelcheck.handlers import handlers
 from accordant.modelcheck.instances.enumeration import novelty_scopes
 from accordant.modelcheck.instances.needs import Needs, claim_needs, meets
 from accordant.modelcheck.instances.scope import Scope
-from accordant.modelcheck.novelty.archive import Archive
-from accordant.modelcheck.novelty.executions import execution, is_certain, shortest
+from accordant.modelcheck.novelty.executions import Found, execution, is_certain, with_fewer_steps
 from accordant.modelcheck.novelty.instances import Instance, initial_states, with_drawn_constants
-from accordant.modelcheck.novelty.rare_steps import RareSteps
-from accordant.modelcheck.novelty.stepper import Point, Stepper
+from accordant.modelcheck.novelty.stepper import Stepper
+from accordant.modelcheck.novelty.walks import FAULTS, walk
 from accordant.modelcheck.shortening import shortened
 from accordant.modelcheck.untimed import Retiming, claims, retimed, untimed
+from accordant.native.build import NoCompiler, TooLarge
 from accordant.verdict import DeepBound, Reachable, Trace
 
-_LEAST, _LENGTHS = 150, (1000, 1000, 1000, 3000, 3000, 9000)
-"""The steps of the first searches, and those of a later one at most."""
+if TYPE_CHECKING:
+    from accordant.modelcheck.novelty.compiled import CompiledSearch
+    from accordant.modelcheck.novelty.description import Description
+    from accordant.modelcheck.novelty.library import Library
 
-_PATIENCE: Final = 200
-"""A search ends after so many steps without a novel state, and a tenth of its steps."""
+_WALKS, _LENGTHS = 4, (15, 40, 100)
+"""The walks of a turn in Python, and the most steps of one."""
 
-_INHERITS: Final = 0.6
-"""The probability that a search begins with points of the one before."""
+_ALONE, _BESIDE, _WITHOUT = 0.1, 0.1, 8.0
+"""The work of walks before the compiler starts, while it runs, and in all if there is none."""
 
-_AT_RARE, _BEFORE_RARE = 0.7, 2000
-"""The share of the searches that begin at a rare step, once so many steps have shown which are."""
+_COMPILING, _PER_ACTION = 0.1, 0.01
+"""The work of printing and compiling."""
 
-_RARE_LENGTHS, _LEADING = (150, 300, 300, 900), (1, 2, 6, 16)
-"""The steps of such a search, and how many of the last points of the path it begins with."""
-
-_INVARIANTS: Final = 4
-"""One of so many searches also checks the invariants, which are there for other claims."""
-
-_DOUBTS: Final = 3
-"""After so many violations that only the end of an instance causes, a claim is dropped there."""
+_OTHERS, _SHORT = 0.4, 12
+"""The most work for finding a violation again, if it has more than so many steps."""
 
 _MOST_VALUES: Final = 40
 """The size to which an ordered sort may grow; each value makes steps slower."""
 
-_EXHAUSTED: Final = 24
+_EXHAUSTED: Final = 300
 """An instance is exhausted once so many more searches have run out of novel states."""
 
-_NEW_ACTIONS: Final = 4, 50_000
+_NEW_ACTIONS: Final = 4, 300_000
 """If step n was the last to take a new action, none is expected after so many times n, and more."""
 
-_LESS: Final = 0.6
-"""The factor on the work of each instance after the first three."""
+_LESS: Final = 0.72
+"""The work of each instance in relation to the one before."""
 
-_LATER: Final = 0.04
+_LATER: Final = 0.02
 """The work by which an instance begins later than the next smaller one."""
 
-_FREE: Final = 0.4, 0.1
-_EARLY = 5000
-"""The share of the searches that take long walks without limits, in the first steps and later."""
+_FEW_TURNS: Final = 3
+"""So many turns look for actions even if no time is left, since the prover would take longer."""
 
-_FEW_WALKS: Final = 10
-"""So many walks look for actions even if no time is left, since the prover would take longer."""
-
-_SEARCH: Final = 5e-4
-"""The work of beginning a search."""
+_START: Final = 5e-4
+"""The work of beginning a turn."""
 
 
 class Script(NamedTuple):
@@ -98,7 +91,8 @@ class NoveltySearch:
     """The search of one model. Each question continues where the last one has stopped.
 
     `work`, `steps`: so far. `instances`: for each violated claim, the instance of its execution.
-    `invariants`: the claims that only support others.
+    `invariants`: the claims that only support others. `compiled`: once it runs in C. `obstacle`:
+    why it cannot.
     """
 
     def __init__(
@@ -112,26 +106,23 @@ class NoveltySearch:
     ) -> None:
         """`hints`: sizes that a bug may need. `sizes`: fixed ones. `instances`: other ones."""
         self.model = model
-        self.work, self.steps, self._depth, self._number = 0.0, 0, 0, 0
+        self.work, self._depth, self._turns = 0.0, 0, 0
         self.instances: dict[str, Scope] = {}
         self.invariants = supporting_claims(model)
+        self.compiled: CompiledSearch | None = None
+        self.obstacle: NoCompiler | None = None
         self._hints, self._sizes, self._given = tuple(hints), sizes, instances
         self._rng = Random(seed)
-        self._asked: Collection[str] = ()
-        self._walks: Iterator[tuple[Instance, Point] | None] = iter(())
         self._grown: set[Scope] = set()
+        self._begun: set[Instance] = set()
         self._script = script
 
     @cached_property
-    def _stepper(self) -> Stepper:
+    def stepper(self) -> Stepper:
         """Where only timers depend on time, it takes no ticks; `retimed` puts them back."""
         if self._script is not None:
             return Stepper(self.model, self._rng, self._script.priority)
         return Stepper(untimed(self.model, claims(self.model)) or self.model, self._rng)
-
-    @cached_property
-    def _rare(self) -> RareSteps:
-        return RareSteps(self._stepper)
 
     @cached_property
     def _instances(self) -> list[Instance]:
@@ -140,9 +131,7 @@ class NoveltySearch:
         needs = claim_needs(self.model)
         own = [need for name, need in needs.items() if name not in self.invariants]
         scopes = novelty_scopes(self.model, own or [*needs.values()], self._sizes)
-        found = [
-            Instance(scope, _LESS ** max(0, number - 2)) for number, scope in enumerate(scopes)
-        ]
+        found = [Instance(scope, _LESS**number) for number, scope in enumerate(scopes)]
         for rank, instance in enumerate(sorted(found, key=lambda one: one.scope.total)):
             instance.work = _LATER * rank * instance.weight
         for hint in (*self._hints, *needs.values()):
@@ -164,16 +153,21 @@ class NoveltySearch:
     @property
     def has_begun(self) -> bool:
         """Whether it has had a turn."""
-        return self._number > 0
+        return bool(self._begun)
+
+    @property
+    def steps(self) -> int:
+        """How many it has taken."""
+        return sum(instance.steps for instance in self._begun)
 
     @property
     def taken(self) -> set[str]:
         """The names of the actions that have been seen enabled."""
-        if not self._number:
+        if not self._begun:
             return set()
-        searched = {action.name for action in self._stepper.model.actions}
+        searched = {action.name for action in self.stepper.model.actions}
         ticks = (a.name for a in self.model.actions if isinstance(a.trigger, Ticked))
-        return self._stepper.taken.union(name for name in ticks if name not in searched)
+        return self.stepper.taken.union(name for name in ticks if name not in searched)
 
     @property
     def is_unbounded(self) -> bool:
@@ -182,15 +176,18 @@ class NoveltySearch:
 
     @property
     def idle(self) -> bool:
-        """Whether it seems to have seen all kinds of states of its instances."""
-        return bool(self._number) and all(one.exhausted >= _EXHAUSTED for one in self._instances)
+        """Whether it seems to have seen all kinds of states that it can reach."""
+        if self.obstacle is not None and self.work >= _WITHOUT:
+            return True
+        ended = (one.exhausted >= _EXHAUSTED or one.starts == [] for one in self._instances)
+        return bool(self._turns) and all(ended)
 
     @property
     def bound(self) -> DeepBound | None:
         """How far it has looked, if it has begun."""
-        begun = [one for one in self._instances if one.start is not None] if self._number else []
-        if not begun:
+        if not self._begun:
             return None
+        begun = [one for one in self._instances if one in self._begun]
         stepped = [one for one in begun if one.steps] or begun  # no guard may have held
         searched = sorted((one.scope for one in stepped), key=lambda s: -s.total)
         positions = self.model.positions
@@ -198,9 +195,9 @@ class NoveltySearch:
         sizes = dict.fromkeys(scope.describe(self.model) for scope in scopes)
         own, taken = handlers(self.model), self.taken
         unreached = tuple(name for name, action in own.items() if action.name not in taken)
-        return DeepBound(
-            tuple(sizes), self.steps, self._depth, unreached, (*self._stepper.outputs,)
-        )
+        depth = max(self._depth, self.compiled.depth if self.compiled else 0)
+        why = None if self.obstacle is None else self.obstacle.explanation
+        return DeepBound((*sizes,), self.steps, depth, unreached, (*self.stepper.outputs,), why)
 
     # --- questions ----------------------------------------------------------------------------
 
@@ -212,10 +209,8 @@ class NoveltySearch:
         deadline = allowance(work)
         left = list(claim_needs(self.model) if names is None else names)
         while left and (found := self.execution(left, deadline.work_left)) is not None:
-            scope, (name, trace) = found[0], (found[1].name, found[1].trace)
-            left.remove(name)
-            self.instances[name], shorter = shortened(self.model, scope, trace, name)
-            yield shorter
+            left.remove(found[1].name)
+            yield self.shortened(*found)
 
     def violation(self, name: str | None, work: float) -> Reachable | None:
         """Return such an execution for one claim, or for any if None."""
@@ -223,48 +218,81 @@ class NoveltySearch:
 
     def execution(self, names: Collection[str], work: float) -> tuple[Scope, Reachable] | None:
         """Return a violation of one of some claims with its instance, not fully shortened."""
-        if (found := self._violating([*names], allowance(work))) is None:
-            return None
-        instance, point = found
-        assert instance.start is not None
-        assert point.broken is not None
-        trace = execution(self._stepper, instance.start, shortest(self._stepper, point))
-        trace = replace(trace, parameters=instance.scope.parameters)
-        timed = Reachable(point.broken, trace)
-        timed = timed if self._stepper.model is self.model else retimed(self.model, timed)
-        return _scope_of(self.model, instance.scope, timed.trace), timed
+        deadline = allowance(work)
+        while deadline.remaining > 0 and (found := self._turn([*names], deadline)):
+            if found is not True:
+                return self.in_model(self._among_others(found))
+        return None
 
     def actions(self, wanted: frozenset[str], work: float) -> frozenset[str]:
         """Return which of the `wanted` actions are taken before new ones become unlikely."""
         deadline, begun = allowance(work), self.steps
         missing, last = wanted - self.taken, 0
-        for walks in count():
-            is_late = walks >= _FEW_WALKS and deadline.remaining <= 0
+        for turns in count():
+            is_late = turns >= _FEW_TURNS and deadline.remaining <= 0
             is_futile = self.steps - begun > _NEW_ACTIONS[0] * last + _NEW_ACTIONS[1]
-            if not missing or is_late or is_futile or not self._walk((), deadline):
+            if not missing or is_late or is_futile or not self._turn((), deadline):
                 break
-            if not missing.isdisjoint(self._stepper.taken) or not last:
+            if not missing.isdisjoint(self.stepper.taken) or not last:
                 missing, last = missing - self.taken, max(1, self.steps - begun)
         return wanted - missing
 
-    # --- searches -----------------------------------------------------------------------------
+    # --- executions ---------------------------------------------------------------------------
 
-    def _violating(self, names: Sequence[str], deadline: Deadline) -> tuple[Instance, Point] | None:
-        while deadline.remaining > 0 and (result := self._walk(tuple(names), deadline)):
-            if result is not True:
-                return result
+    def _among_others(self, found: Found) -> Found:
+        """Return the shortest of some violations of one claim. Each may have its own detour."""
+        deadline, names = allowance(min(_OTHERS, self.work / 2)), [found.point.broken or ""]
+        while self.compiled and deadline.remaining > 0 and len(found.point.path()) > _SHORT:
+            other = self._turn(names, deadline)
+            if not other:
+                break
+            if other is not True and len(other.point.path()) < len(found.point.path()):
+                found = other
+        return found
+
+    def in_model(self, found: Found) -> tuple[Scope, Reachable]:
+        """Return the model's execution to a violation, with its instance. Raises `ReplayError`."""
+        assert found.point.broken is not None
+        scope, trace = found.instance.scope, execution(self.stepper, found.start, found.point)
+        timed = Reachable(found.point.broken, replace(trace, parameters=scope.parameters))
+        timed = timed if self.stepper.model is self.model else retimed(self.model, timed)
+        return _scope_of(self.model, scope, timed.trace), timed
+
+    def shortened(self, scope: Scope, found: Reachable) -> Reachable:
+        """Return such an execution without the steps, nodes and values that it does not need."""
+        self.instances[found.name], shorter = shortened(self.model, scope, found.trace, found.name)
+        return shorter
+
+    def certain(self, versions: Iterable[Found]) -> Found | None:
+        """Return the first version of a violation that the end of the instance does not cause."""
+        for found in versions:
+            if is_certain(self.stepper, found.point):
+                return found
+        found.instance.doubts[found.point.broken or ""] += 1
         return None
 
-    def _walk(self, names: Sequence[str], deadline: Deadline) -> tuple[Instance, Point] | bool:
-        """Take one walk. Return its violation, or else whether the search can continue."""
+    def in_search(self, start: Structure, drifts: bool = True) -> Structure:
+        """Return an initial state of the model as one of the stepper's, and choose its clocks."""
+        stepper = self.stepper
+        start = start if stepper.model is self.model else Retiming(stepper.model, start).states[0]
+        if stepper.clocks is not None:
+            stepper.clocks.renew(start, drifts)
+        return start
+
+    # --- turns --------------------------------------------------------------------------------
+
+    def _turn(self, names: Sequence[str], deadline: Deadline) -> Found | bool:
+        """Return what one turn finds, or else whether the search can continue."""
         before = meter().done
         try:
-            found = next(self._walks, False) if names == self._asked else False
-            if found is False:
-                if (instance := self._next(names, deadline)) is None:
-                    return False
-                self._asked, self._walks = names, self._search(instance, names)
-            return found or True
+            if self.idle or (instance := self._next(names, deadline)) is None:
+                return False
+            self._turns += 1
+            if self.compiled is not None:
+                return self._turn_in_c(self.compiled, instance, names) or True
+            if self.obstacle is None and self._is_worth_compiling(deadline):
+                return self._compile(names, deadline) or True
+            return self._walks(instance, names) or True
         except OutOfTime:
             return False
         finally:
@@ -275,97 +303,108 @@ class NoveltySearch:
         for instance in sorted(self._instances, key=lambda one: one.due):
             if instance.starts is None:
                 instance.starts = initial_states(self.model, instance.scope, deadline)
-            if instance.starts and (not names or _open(instance, names)):
+            if instance.starts and (not names or instance.open(names)):
                 return instance
             instance.exhausted = _EXHAUSTED
         return None
 
-    def _search(
-        self, instance: Instance, names: Sequence[str]
-    ) -> Iterator[tuple[Instance, Point] | None]:
-        """Run one search. It yields after each walk."""
-        stepper, rng, before = self._stepper, self._rng, meter().done
-        is_rare = self.steps > _BEFORE_RARE and not instance.exhausted and rng.random() < _AT_RARE
-        rare = self._rare.chosen(rng) if is_rare else None
-        instance = instance if rare is None else rare.instance
-        names = _open(instance, names)
-        if self._number % _INVARIANTS and self._number > 1:
-            names = [name for name in names if name not in self.invariants] or names
-        self._number += 1
-        stepper.watch(names)
-        first = self._first(instance)
-        given = [*stepper.follow(first, instance.path)] if rare is None else []
-        if rare is None:
-            known = [first, *given, *instance.points]
-            limit = min(rng.choice(_LENGTHS), max(_LEAST, self.steps // 4))
-        else:
-            instance.start, known = rare.start, rare.point.path()[-rng.choice(_LEADING) :]
-            limit = rng.choice(_RARE_LENGTHS)
-        assert instance.start is not None
-        note = partial(self._rare.note, instance, instance.start)
-        is_free = self._script is not None or rng.random() < _FREE[self.steps > _EARLY]
-        line = self._script and self._script.line
-        archive = Archive(stepper, known, names, rng, is_free, line, given)
-        spend(_SEARCH)
-        found = next((point for point in known if point.broken), None)
-        while found is None and archive.steps < limit:
-            counted = archive.steps
-            found = archive.walk(note)
-            self.steps += archive.steps - counted
-            instance.steps += archive.steps - counted
-            instance.work += meter().done - before
-            self._depth = max(self._depth, archive.depth)
-            if archive.stale > _PATIENCE + archive.steps // 10:
-                break
-            if found is None:
-                yield None
-            before = meter().done
-        if rare is None:
-            instance.exhausted = max(0, instance.exhausted + (1 if archive.steps < limit else -3))
-        instance.points = archive.sample(archive.steps // 10)
-        self._grow(instance)
-        if found is not None and found.broken is not None:
-            if is_certain(stepper, found):
-                yield instance, found
-            else:
-                instance.doubts[found.broken] += 1
-
-    def _first(self, instance: Instance) -> Point:
-        """Choose the initial state of a search, its inputs and its clocks."""
-        stepper, rng, starts = self._stepper, self._rng, instance.starts
+    def _start(self, instance: Instance) -> Structure:
+        """Choose the initial state of a turn, its inputs and its clocks."""
+        rng, starts, inputs = self._rng, instance.starts, self.stepper.inputs
         assert starts
-        stepper.inputs.renew(instance.scope.parameters)
-        if instance.start is None or rng.random() >= _INHERITS:
-            # The first has most Byzantine nodes, but all its nodes have the same constants.
-            is_first = not instance.steps or (self.model.byzantine and rng.random() < 0.5)
-            start = starts[0] if is_first else rng.choice(starts)
-            if instance.steps and self._given is None and rng.random() < 0.7:
-                start = with_drawn_constants(self.model, start, stepper.inputs, rng)
-            if stepper.model is not self.model:
-                start = Retiming(stepper.model, start).states[0]
-            instance.start, instance.points = start, ()
-        if stepper.clocks is not None:
-            stepper.clocks.renew(instance.start)
-        return stepper.first(instance.start)
+        spend(_START)
+        self._begun.add(instance)
+        inputs.renew(instance.scope.parameters)
+        # The first has most Byzantine nodes, but all its nodes have the same constants.
+        is_first = not instance.steps or (self.model.byzantine and rng.random() < 0.5)
+        start = starts[0] if is_first else rng.choice(starts)
+        if instance.steps and self._given is None and rng.random() < 0.7:
+            start = with_drawn_constants(self.model, start, inputs, rng)
+        return self.in_search(start)
+
+    def _walks(self, instance: Instance, names: Sequence[str]) -> Found | None:
+        """Take a turn in Python."""
+        stepper, rng, before = self.stepper, self._rng, meter().done
+        stepper.watch(instance.open(names))
+        first = stepper.first(start := self._start(instance))
+        known = [first, *stepper.follow(first, instance.path)]
+        walks = (
+            islice(walk(stepper, one, rng, one.faults + rng.choice(FAULTS)), rng.choice(_LENGTHS))
+            for one in rng.choices(known, k=_WALKS + len(known))
+        )
+        for points in (known, *walks):
+            for depth, point in enumerate(points, 1):
+                if points is not known:
+                    instance.steps, self._depth = instance.steps + 1, max(self._depth, depth)
+                if point.broken:
+                    versions = with_fewer_steps(stepper, point), point
+                    return self.certain(Found(instance, start, one) for one in versions)
+        stepper.spend()
+        instance.work += meter().done - before
+        return None
+
+    @property
+    def _compiling(self) -> float:
+        return _COMPILING + _PER_ACTION * len(self.model.actions)
+
+    def _is_worth_compiling(self, deadline: Deadline) -> bool:
+        """Whether the question has the work for it, or many short ones have had as much."""
+        if any(instance.path for instance in self._instances):
+            return False  # only the walks begin there
+        has_work = deadline.work_left >= self._compiling + _BESIDE
+        return self.work >= _ALONE + (0 if has_work else self._compiling)
+
+    def _description(self) -> Description:
+        from accordant.modelcheck.novelty.description import Description
+
+        return Description(self.stepper, self._script and self._script.line)
+
+    def _compile(
+        self, names: Sequence[str], deadline: Deadline, beside: float = _BESIDE
+    ) -> Found | None:
+        """Continue in C, unless the walks that are taken meanwhile find a violation."""
+        from accordant.modelcheck.novelty.compiled import CompiledSearch
+        from accordant.modelcheck.novelty.library import libraries
+
+        try:
+            with libraries(self._description()) as library:
+                meanwhile = deadline.after_work(beside)
+                while meanwhile.remaining > 0 and (instance := self._next(names, deadline)):
+                    if found := self._walks(instance, names):
+                        return found
+                spend(self._compiling - beside)
+                self.compiled = CompiledSearch(library(self._rng.getrandbits(64)), self._rng)
+        except NoCompiler as error:
+            self.obstacle = error.with_traceback(None)
+        return None
+
+    def _turn_in_c(
+        self, compiled: CompiledSearch, instance: Instance, names: Sequence[str]
+    ) -> Found | None:
+        try:
+            points = compiled.turn(instance, self._start(instance), names)
+        except TooLarge:
+            return self._walks(instance, names)
+        self._grow(instance)
+        return next(filter(None, (self._result(*one) for one in points)), None)
+
+    def _result(self, library: Library, point: Any) -> Found | None:
+        return self.certain(library.violation(point))
 
     def _grow(self, instance: Instance) -> None:
         """Add a larger instance if the first or a grown one has run out of ordered values."""
         scope = instance.scope
         if instance is not self._instances[0] and scope not in self._grown:
             return
-        for point in instance.points:
-            for sort, rank in (point.used or {}).items():
-                size = instance.scope.size(sort.name)
-                if rank == size - 1 and sort.name not in self._sizes and self._given is None:
-                    scope = scope.resized(sort.name, max(size, min(2 * size, _MOST_VALUES)))
+        for sort, rank in instance.used.items():
+            size = instance.scope.size(sort.name)
+            is_free = sort in self.model.orders and sort.name not in self._sizes
+            if rank == size - 1 and is_free and self._given is None:
+                scope = scope.resized(sort.name, max(size, min(2 * size, _MOST_VALUES)))
         if scope != instance.scope and not any(map(scope.is_within, self._grown)):
             self._grown.add(scope)
-            weight = instance.weight / 3
+            weight = instance.weight / 7
             self._instances.append(Instance(scope, weight, work=instance.due * weight))
-
-
-def _open(instance: Instance, names: Sequence[str]) -> list[str]:
-    return [name for name in names if instance.doubts[name] < _DOUBTS]
 
 
 def _scope_of(model: Model, scope: Scope, trace: Trace) -> Scope:

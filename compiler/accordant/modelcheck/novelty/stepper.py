@@ -7,19 +7,20 @@ message that was ever sent arrive again, but most such steps change nothing.
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from operator import eq
 from random import Random
 from typing import NamedTuple, TypeAlias, cast
 
+from accordant.deadline import spend
 from accordant.finite.domains.collections import computed_sorts
 from accordant.finite.domains.magnitude import is_huge
 from accordant.finite.steps.priority import HandlerPriority
 from accordant.finite.steps.stepping import Change, changed
 from accordant.finite.steps.successors import machine
 from accordant.finite.structure import Row, Structure, Value
-from accordant.model.system import Model
+from accordant.model.system import Action, Model
 from accordant.model.term import Sort, Symbol, Var, size_of, symbols_of
 from accordant.modelcheck.instances.scope import drawn_sorts
 from accordant.modelcheck.novelty.clocks import Clocks
@@ -50,8 +51,7 @@ class Point:
 
     `flying`: the messages under way, oldest first. `sent`: those that may arrive again. `disabled`
     and `gated` have a bit for each move that is known to have no step, by its guard or by its
-    label. `position`: the next one on links. `used`: the greatest value of each ordered sort so
-    far, as a place. `events`, `faults`, `ticks`: how many the path has. `tasks`: how many run.
+    label. `position`: the next one on links. `faults`: how many the path has.
     `broken`: a claim that the step has violated.
     """
 
@@ -61,12 +61,7 @@ class Point:
     disabled: int = 0
     gated: int = 0
     position: int = 0
-    used: Mapping[Sort, int] | None = None
-    depth: int = 0
-    events: int = 0
     faults: int = 0
-    ticks: int = 0
-    tasks: int = 0
     before: Point | None = None
     move: Move | None = None
     values: Row = ()
@@ -89,11 +84,12 @@ _Receivers: TypeAlias = dict[Sort, list[tuple[Move, tuple[Var, ...], tuple[int, 
 class Stepper:
     """The steps of one model.
 
-    `moves`: those that need no message; bit n of a mask stands for the n-th. `paused`: a node or
-    key that takes no step. `taken`: the names of the actions so far. `outputs`: the names of those
-    that no step has made yet. `work`: not yet spent. `data`: what views may show. `deciding`:
-    the variables that code reads. `consumed`: the opaque sorts whose values steps use up. `awaits`:
-    the variables that say where tasks wait.
+    `moves`: those that need no message; bit n of a mask stands for the n-th. `taken`: the names of
+    the actions so far. `outputs`: the names of those that no step has made yet. `work`: not yet
+    spent. `data`: what views may show. `deciding`: the variables that code reads. `consumed`: the
+    opaque sorts whose values steps use up. `awaits`: the variables that say where tasks wait. Of
+    the `channels`, the `pending` ones are those of links, the messages of `resent` ones can arrive
+    again, and those of `broadcast` ones name no receiver.
     """
 
     def __init__(
@@ -115,6 +111,7 @@ class Stepper:
         self.data = data_symbols(model, (move.action for move in moves))
         self.consumed = {*drawn_sorts(model), model.call_sort}
         self.moves = [move for move in moves if move.kind is not Kind.DELIVERY]
+        self.deliveries = [move for move in moves if move.kind is Kind.DELIVERY]
         self._named = {move.origin.name: move for move in moves if move.kind is not Kind.UNARMED}
         hidden = model.hidden_outputs
         self.outputs = dict.fromkeys(o.name for o in model.outputs if o.name not in hidden)
@@ -124,7 +121,6 @@ class Stepper:
         awaits = {(task.role, task.variables[0]) for task in model.tasks}
         self.awaits = dict.fromkeys(s for s in model.symbols if (s.holder, s.declared) in awaits)
         self.deciding = {s for move in moves for s in move.decides} - self.awaits.keys()
-        self.paused: Value = None
         self.taken: set[str] = set()
         self.work = 0.0
         self._bits = {move: 1 << number for number, move in enumerate(self.moves)}
@@ -142,10 +138,10 @@ class Stepper:
                     move.action.node.sort, []
                 )
                 handlers.append((move, *columns))
-        self._pending = {p.symbol: (p, link.order) for link in model.links for p in link.pending}
+        self.pending = {p.symbol: (p, link.order) for link in model.links for p in link.pending}
         histories = (history for message in model.messages for history in message.histories)
-        self._broadcast = {h.symbol for h in histories if h.receiver is None}
-        self._resent = self.channels.keys() - self._pending
+        self.broadcast = {h.symbol for h in histories if h.receiver is None}
+        self.resent = self.channels.keys() - self.pending
         computed = computed_sorts(model)
         self._growing = {s for s in model.symbols if computed & {*s.arguments, s.result}}
         self._asked: Collection[str] = ()
@@ -160,6 +156,17 @@ class Stepper:
             for claim in self.model.properties
             if claim.name in self._asked
         ]
+
+    def spend(self) -> None:
+        """Count the work of the steps so far."""
+        work, self.work = self.work, 0.0
+        spend(work)
+
+    def rivals(self, move: Move) -> Sequence[Action]:
+        """Return the earlier handlers that take the event of a move if they accept it."""
+        return (
+            self._priority.takers[move.origin.name] if move.origin.name in self._contested else ()
+        )
 
     def first(self, start: Structure) -> Point:
         """Return the point of an initial state of the model."""
@@ -189,15 +196,16 @@ class Stepper:
             timers = [timer for timer in timers if timer[:-1] == own]
         elif not timers:
             point.disabled |= self._bits[move]
-        if not timers or (timer := self._rng.choice(timers))[0] == self.paused:
+        if not timers:
             return None
+        timer = self._rng.choice(timers)
         role, deadline = move.action.node.sort, cast(int, timer[-1])
         if (tick := self.clocks.until(point.state, role, timer[0], deadline)) is not None:
             if move.action.skips and like is None:
                 return None  # that is no reason to wait
             if (later := self._after_tick(point, tick)) is None or later.broken:
                 return later
-            later.events, later.ticks, point = point.events, point.ticks, later
+            point = later
         return self._step(point, move, move.bound, timer[:-1], like)
 
     def deliver(self, point: Point, message: Message, like: Point | None = None) -> Point | None:
@@ -208,8 +216,6 @@ class Stepper:
             head = [other for other in queue if other.position == first]
             message = message if message in head else head[0]
         row = message.row
-        if row[-1] == self.paused:
-            return None
         for role, handlers in self.channels[message.channel].items():
             if row[-1] in point.state.carriers[role]:
                 first = self._rng.randrange(len(handlers)) if like is None else 0
@@ -230,7 +236,7 @@ class Stepper:
         messages = [one for one in known if (one.channel, one.row[0], one.row[-1]) == ends]
         if not messages:
             return None
-        fields = self._pending[old.channel][0].position if old.channel in self._pending else -1
+        fields = self.pending[old.channel][0].position if old.channel in self.pending else -1
         closest = max(messages, key=lambda one: sum(map(eq, one.row, old.row[:fields])))
         return self.deliver(point, closest, like)
 
@@ -242,18 +248,35 @@ class Stepper:
             values = tuple(step.arguments.get(v) for v in move.action.parameters)
             if None in values:
                 return
-            like = Point(point.state, move=move, values=values)
-            for message in (*point.flying, *point.sent):
-                bound, columns = move.channels.get(message.channel, ((), ()))
-                pairs = zip(bound, columns, strict=True)
-                if bound and all(
-                    v.sort == self.model.positions or step.arguments[v] == message.row[column]
-                    for v, column in pairs
-                ):
-                    like.message = message
-            self.paused = None
+            like = self._like(point, move, values, self.model.positions)
             if (like.message or not move.channels) and (after := self.again(point, like)):
                 yield (point := after)
+
+    def take(self, point: Point, move: Move, values: Row) -> Point | None:
+        """Take exactly this step, if that is possible."""
+        like = self._like(point, move, values)
+        if move.kind is Kind.TICK:
+            after = self._after_tick(point, values)
+        elif like.message is not None or not move.channels:
+            bound = move.bound if like.message is None else move.channels[like.message.channel][0]
+            given = tuple(values[move.places[variable]] for variable in bound)
+            after = self._step(point, move, bound, given, like, like.message)
+        else:
+            return None
+        return after if after is not None and after.values == values else None
+
+    def _like(self, point: Point, move: Move, values: Row, free: Sort | None = None) -> Point:
+        """Return a step that is yet to be taken, with its message. `free` values may differ."""
+        like = Point(point.state, move=move, values=values)
+        for message in (*point.sent, *reversed(point.flying)):
+            bound, columns = move.channels.get(message.channel, ((), ()))
+            pairs = zip(bound, columns, strict=True)
+            if bound and all(
+                v.sort == free or values[move.places[v]] == message.row[column]
+                for v, column in pairs
+            ):
+                like.message = message
+        return like
 
     def _after_tick(self, point: Point, values: Row) -> Point | None:
         assert self.tick is not None
@@ -300,10 +323,8 @@ class Stepper:
             return None
         if like is not None:
             values = max(rows, key=lambda row: sum(map(eq, row, like.values)))
-        elif (chosen := self._chosen(move, rows, message is None)) is None:
-            return None
         else:
-            values = chosen
+            values = self._chosen(move, rows)
         if move.origin.name in self._contested:
             self.taken.add(move.origin.name)
             self.work += _PRIORITY
@@ -311,12 +332,8 @@ class Stepper:
                 return None
         return self._after(point, move, values, message)
 
-    def _chosen(self, move: Move, rows: Sequence[Row], may_pause: bool) -> Row | None:
+    def _chosen(self, move: Move, rows: Sequence[Row]) -> Row:
         """Choose among the solutions of a guard, which are in the order of the carriers."""
-        if may_pause and self.paused is not None:
-            rows = [row for row in rows if self.paused not in row]
-        if len(rows) < 2:
-            return rows[0] if rows else None
         chosen = self._rng.choice(rows)
         if move.least and self._rng.random() < 0.9:
             own = chosen[: min(move.least)]
@@ -339,7 +356,7 @@ class Stepper:
                 self.work += _CLAIM
                 if not holds.function(state, *values):
                     broken = broken or name
-        changes = move.updates.changes(state, values, self._resent)
+        changes = move.updates.changes(state, values, self.resent)
         if not changes and broken is None and move.outputs.isdisjoint(self._observed):
             return None
         for symbol in self._growing.intersection(changes) if broken is None else ():
@@ -353,12 +370,7 @@ class Stepper:
             point.disabled,
             point.gated,
             point.position + len(move.positions),
-            point.used,
-            point.depth + 1,
-            point.events + move.is_event,
             point.faults + move.is_fault,
-            point.ticks + (move is self.tick),
-            point.tasks,
             point,
             move,
             values,
@@ -370,16 +382,10 @@ class Stepper:
             after.flying = tuple([other for other in point.flying if other != message])
         for symbol, change in changes.items():
             after.disabled &= ~self._readers[symbol]
-            if symbol in self.awaits:
-                after.tasks += _running(state, symbol) - _running(point.state, symbol)
             if symbol in self._labels:
                 after.gated = self._gated(after.gated, symbol, state)
             elif symbol in self.channels:
                 self._transmit(after, symbol, change)
-        for place, sort in move.ordered:
-            used = after.used or {}
-            if (rank := state.carriers[sort].index(values[place])) > used.get(sort, 0):
-                after.used = {**used, sort: rank}
         for name, read, work in self._claims if broken is None else ():
             if not read.isdisjoint(changes):
                 self.work += work
@@ -409,7 +415,7 @@ class Stepper:
         if not change.gained:
             return
         new = [*self._messages(point.state, channel, change.gained)]
-        if channel in self._resent:
+        if channel in self.resent:
             new = [message for message in new if message not in point.flying]
             point.sent += tuple([message for message in new if message not in point.sent])
         point.flying += tuple(new)
@@ -418,18 +424,12 @@ class Stepper:
         self, state: Structure, channel: Symbol, rows: Collection[Row]
     ) -> Iterator[Message]:
         for row in sorted(rows, key=repr) if len(rows) > 1 else rows:
-            if channel in self._pending:
-                pending, order = self._pending[channel]
+            if channel in self.pending:
+                pending, order = self.pending[channel]
                 link = (row[0], row[1]) if order == "fifo" else None
                 yield Message(channel, (*row, row[1]), link, row[pending.position])
-            elif channel in self._broadcast:
+            elif channel in self.broadcast:
                 nodes = (n for role in self.channels[channel] for n in state.carriers[role])
                 yield from (Message(channel, (*row, node), None, None) for node in nodes)
             else:
                 yield Message(channel, (*row, row[1]), None, None)
-
-
-def _running(state: Structure, awaits: Symbol) -> int:
-    """Return how many tasks of one handler await something."""
-    labels = [*state.functions[awaits].values()]
-    return len(labels) - labels.count("none")

@@ -73,7 +73,7 @@ class Inputs:
     def __init__(self, model: Model, rng: Random) -> None:
         self._model, self._rng = model, rng
         self._collections = collection_sorts(model)
-        self._stored = holding_integers(model, (s for s in model.symbols if s.kind == "variable"))
+        self.stored = holding_integers(model, (s for s in model.symbols if s.kind == "variable"))
         self._constants: dict[object, list[int]] = {}
         self.constants: Sequence[int] = ()
         self._palette: Sequence[int] = ()
@@ -143,7 +143,7 @@ class Inputs:
 
     def _near_state(self, state: Structure) -> int:
         rng = self._rng
-        stored = sorted({*stored_integers(state, self._stored), *self._readings(state)}) or [0]
+        stored = sorted({*stored_integers(state, self.stored), *self._readings(state)}) or [0]
         value, other = rng.choice(stored), rng.choice(rng.choice((stored, self.constants)))
         near = rng.choice((value, value, value, other - value, value - other, value + other))
         return near + rng.choice((0, 0, 0, 1, 1, -1))

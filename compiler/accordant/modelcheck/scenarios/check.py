@@ -3,8 +3,8 @@
 The instance is small and known: the nodes that take part, and the values that are named. The
 evaluator searches the derived `model` breadth first (see `stages`), so the first execution found is
 a shortest one. That mostly takes milliseconds. After as much work as a compilation would cost, the
-native engine takes over (see `native`), unless the model has ticks. If these leave the scenario
-open, novelty search looks for any execution (see `novelty`).
+native engine takes over (see `native`), unless the model has ticks. Novelty search looks for any
+execution (see `novelty`): before that if states are wide, and last if the scenario is open.
 
 A scenario is impossible only after an exhaustive search. If an execution may only lack ordered
 values (see `cutoff`), the search is repeated with more; if that stays so, it is `unknown`.
@@ -60,6 +60,7 @@ from accordant.modelcheck.instances.scenario_carriers import (
     owners,
 )
 from accordant.modelcheck.instances.scope import Scope, drawn_sorts, quorum_sets
+from accordant.modelcheck.novelty.budgets import has_wide_states
 from accordant.modelcheck.scenarios.model import END, ScenarioModel
 from accordant.modelcheck.scenarios.native import seek
 from accordant.modelcheck.scenarios.stages import ScenarioVisit
@@ -117,11 +118,16 @@ _NOVELTY = 3.0
 
 
 def decide(
-    model: Model, scenario: Scenario, work: float, like: Trace | None = None
+    model: Model,
+    scenario: Scenario,
+    work: float,
+    like: Trace | None = None,
+    any_length: bool = False,
 ) -> ScenarioResult:
     """Return whether there is an execution that fits the scenario, with about so much `work`.
 
     If one `like` it is known, the search ends after the first instance with more ordered values.
+    With `any_length`, little work goes into finding a shortest one.
     """
     plain = untimed(model, (_expected(model, scenario),))
     searched = plain or model
@@ -131,7 +137,7 @@ def decide(
         from accordant.modelcheck.liveness.clocks.timed_calls import with_named_fields
 
         answering = with_named_fields(answering)
-    verdict = _Search(answering, scenario, allowance(work)).run(like)
+    verdict = _Search(answering, scenario, allowance(work), any_length=any_length).run(like)
     is_open = isinstance(verdict, Unknown) and verdict.cause is not Cause.TIME
     if is_open and _can_add_kinds(answering, scenario):
         second = _Search(answering, scenario, allowance(KINDS_WORK), all_kinds=True).run(like)
@@ -193,8 +199,14 @@ def shown(model: Model, results: Sequence[ScenarioResult]) -> frozenset[str]:
 
 class _Search:
     def __init__(
-        self, model: Model, scenario: Scenario, deadline: Deadline, all_kinds: bool = False
+        self,
+        model: Model,
+        scenario: Scenario,
+        deadline: Deadline,
+        all_kinds: bool = False,
+        any_length: bool = False,
     ) -> None:
+        self.any_length = any_length
         self.all_kinds = all_kinds  # see `scenario_carriers`
         self.model = model
         self.scenario = scenario
@@ -209,6 +221,7 @@ class _Search:
         self.lacks_values = False  # whether more ordered values may help
         self.work_left = inf  # the evaluator's work in this instance
         self.described = ""
+        self._early_work = _NOVELTY / 2
         self.ordered = bool(model.orders)
         free = any(isinstance(step, OpenSteps) for step in scenario.steps)
         self.drawn = [sort.name for sort in drawn_sorts(model) if free]  # open steps may lack these
@@ -306,7 +319,7 @@ class _Search:
             fixed_constants(self.scenario),
         )
         for start in self._starts(carriers):
-            found = self._from(start)
+            found = self._from(start, scope)
             if found is not None:
                 trace = self._projected(found)
                 return Reachable(self._name, trace, f"{described}, {self._minimality(trace)}")
@@ -401,16 +414,31 @@ class _Search:
 
     # --- the search ---------------------------------------------------------------------------
 
-    def _from(self, start: Structure) -> Trace | None:
+    def _from(self, start: Structure, scope: Scope) -> Trace | None:
         """Return a matching execution of the derived model, if there is one. Raises `OutOfTime`."""
         with closing(ScenarioVisit(self.derived, start, self.spare)) as visit:
-            if compiler() is not None and not has_ticks(self.model):
-                with suppress(OutOfTime):
-                    return self._evaluated(visit, _ALONE if self.derived.open else _ALONE_IF_GIVEN)
-                self.deadline.check()
+            if compiler() is None:
+                return self._evaluated(visit)
+            alone = _ALONE if self.derived.open else _ALONE_IF_GIVEN
+            with suppress(OutOfTime):
+                return self._evaluated(visit, alone / 5 if self.any_length else alone)
+            self.deadline.check()
+            is_due = self.any_length or has_wide_states(self.model)
+            if is_due and (found := self._early(start, scope)):
+                return found
+            if not has_ticks(self.model):
                 with suppress(NoCompiler):
                     return self._compiled(visit)
             return self._evaluated(visit)
+
+    def _early(self, start: Structure, scope: Scope) -> Trace | None:
+        """Give novelty search its one turn before the exhaustive searches."""
+        from accordant.modelcheck.scenarios.novelty import matching
+
+        work, self._early_work = min(self._early_work, self.deadline.work_left), 0.0
+        found = matching(self.derived, scope, [start], work) if work else None
+        self.shortest = self.shortest and found is None
+        return found
 
     def _evaluated(self, visit: ScenarioVisit, work: float = inf) -> Trace | None:
         """Continue the evaluator's search for so much work at most. Raises `OutOfTime`."""

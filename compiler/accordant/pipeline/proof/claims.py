@@ -160,7 +160,7 @@ class _Verification:
                 elif scenario is not self.model.scenarios[-1]:
                     share = 0.5
                 with budget(self.left * share):
-                    found.append(decide(self.model, scenario, work))
+                    found.append(decide(self.model, scenario, work, None, self.known.has_violation))
                 confirmed(self.model, found[-1].verdict)
         return tuple(found)
 

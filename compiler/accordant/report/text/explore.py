@@ -7,7 +7,7 @@ from typing import Final
 
 from accordant.document.runs import Exploration, Instance
 from accordant.report.text.assumptions import section
-from accordant.report.text.instances import a_few, deep_text, execution_lines
+from accordant.report.text.instances import a_few, deep_text, execution_lines, runs_text
 from accordant.report.text.plurals import plural
 
 VACUOUS: Final = "no instance of these sizes has an initial state that meets the assumptions"
@@ -78,6 +78,8 @@ def _instances(document: Exploration) -> Iterator[str]:
     yield from (_instance(one) for one in document.instances if one not in small)
     if document.deep is not None:
         yield f"searched in part: {deep_text(document.deep)}"
+        if document.deep.runs is not None and document.violated is None:
+            yield runs_text(document.deep.runs)
 
 
 def _instance(instance: Instance) -> str:

@@ -10,7 +10,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from accordant.document.proofs import FailingStep, Failure, Node, Verification
-from accordant.report.text.instances import deep_lines
+from accordant.report.text.instances import deep_lines, runs_text
 from accordant.report.text.layout import WIDTH as WIDTH
 from accordant.report.text.layout import cut, wrapped
 from accordant.report.text.obligations import violation
@@ -210,6 +210,8 @@ def _status(report: Verification, failure: Failure) -> Iterator[Block]:
     yield Block("checked", [*_checked(failure)], 4, "")
     if failure.checked is not None and failure.checked.deep is not None:
         yield Block("searched", [*deep_lines(failure.checked.deep)], 4, "")
+        if (runs := failure.checked.deep.runs) is not None:
+            yield Block("all runs", [runs_text(runs)], 4, "")
     notes = [f.message for f in report.findings if f.undecided or f.severity == "error"]
     notes += (f.message for f in report.findings if f.kind == "failed_search")
     if failure.cut_short:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Final
 
-from accordant.document.common import DeepSearch, Event, Exclusion, Execution, Finding
+from accordant.document.common import AllRuns, DeepSearch, Event, Exclusion, Execution, Finding
 from accordant.document.proofs import (
     Assumption,
     Explored,
@@ -102,10 +102,24 @@ def deep_text(deep: DeepSearch) -> str:
 def deep_lines(deep: DeepSearch) -> Iterator[str]:
     """Yield how far novelty search has looked, and what it has never reached."""
     yield deep_text(deep)
+    if deep.uncompiled is not None:
+        yield f"only random walks in Python, 50 times slower: {deep.uncompiled}"
     if deep.unreached:
         yield f"never ran {a_few(deep.unreached)}"
     if deep.outputs:
         yield f"never output {a_few(deep.outputs)}"
+
+
+def runs_text(runs: AllRuns) -> str:
+    """Say within which budget no run violates a claim."""
+    events = "requests, timeouts or ticks" if runs.ticks else "requests or timeouts"
+    given = [runs.sizes] if runs.sizes else []
+    if runs.amounts:
+        given.append(f"the amounts {listed([*map(str, runs.amounts)])}")
+    if runs.ticks:
+        given.append(f"ticks of {listed([f'{n / 1e6:g}' for n in runs.ticks])} ms")
+    budget = f"{runs.requests} {events} and {plural(runs.faults, 'fault')}"
+    return f"no violation in any run with up to {budget}{', with ' * bool(given)}{'; '.join(given)}"
 
 
 def only_checked(claims: Sequence[ModelChecked]) -> str:

@@ -11,7 +11,7 @@ from typing import Final
 
 from accordant.deadline import time_left
 from accordant.model.system import Model
-from accordant.modelcheck.explicit.deep import deep_work, outgrows_instances
+from accordant.modelcheck.novelty.budgets import deep_work, outgrows_instances
 from accordant.modelcheck.shallow import usual_work
 from accordant.options.stages import Stage
 from accordant.prove.options import VerifyOptions

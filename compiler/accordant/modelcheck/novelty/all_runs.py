@@ -1,0 +1,194 @@
+"""Enumerates all runs of one instance that keep within a budget, and then raises the budget.
+
+The budget counts requests, timeouts and ticks together, and apart from them faults: crashes,
+unknown outcomes, delayed calls, duplicates, forgeries, and timers that fire without being armed.
+Messages get lost and overtake each other for free. Inputs take all values of finite types. Integers
+and ticks take the few with which novelty search has reached the most kinds of steps.
+
+Two reductions leave out no violation:
+
+- States that differ only in the names of nodes and keys count as one; see `native/symmetry.py`.
+- Once no fault is left, a step of `private_steps` that changes nothing in a claim is taken alone.
+  Any run can take it first, and then passes through states that no claim can tell from its own. No
+  step is put off for ever, since each such step needs a call that has run, which is not private.
+
+States are compared by fingerprints of 63 bits. A step that overflows ends the enumeration, and its
+budget does not count. No verdict rests on this: a claim that it does not violate stays open.
+"""
+
+from __future__ import annotations
+
+from collections import Counter, defaultdict
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from enum import IntEnum
+from itertools import permutations, product
+from math import factorial
+from typing import Final
+
+from accordant.deadline import OutOfTime, allowance, spend
+from accordant.finite.domains.collections import sorts_inside
+from accordant.finite.structure import Structure
+from accordant.model.clocks import NANOSECONDS
+from accordant.model.layout import leaves
+from accordant.model.term import INT
+from accordant.modelcheck.instances.enumeration import run_scope
+from accordant.modelcheck.instances.needs import claim_needs
+from accordant.modelcheck.novelty.executions import Found
+from accordant.modelcheck.novelty.instances import Instance, initial_states
+from accordant.modelcheck.novelty.library import TURN, Library, libraries
+from accordant.modelcheck.novelty.moves import Kind
+from accordant.modelcheck.novelty.search import NoveltySearch
+from accordant.native.build import NoCompiler
+from accordant.native.symmetry import symmetric_sorts
+from accordant.turns import Turns
+from accordant.verdict import Reachable, RunBound
+
+_AMOUNTS, _MOST_AMOUNTS, _PAUSES = 2, 4, 2
+"""The usual number of amounts, the most if inputs need different ones, and that of the ticks."""
+
+_SEARCHED: Final = 400_000
+"""The steps of novelty search from which they are chosen."""
+
+_MOST_RENAMINGS: Final = 24
+"""Each one makes a step slower."""
+
+_SLOTS, _GROWTH, _BYTES = 1 << 16, 24, 10
+"""The first table of states, the next one in relation to the last states, and a slot's size."""
+
+_LARGEST: Final = 12
+"""The most requests of a budget."""
+
+
+class _State(IntEnum):
+    """As in runs.c."""
+
+    RUNNING, COMPLETE, VIOLATED, BEYOND, FULL = range(5)
+
+
+class AllRuns:
+    """The enumeration for some claims, with what a `search` has found.
+
+    `bound`: the largest budget that is complete. `sizes`: fixed ones. `memory`: bytes for states.
+    """
+
+    def __init__(
+        self,
+        search: NoveltySearch,
+        names: Collection[str],
+        sizes: Mapping[str, int] = {},
+        memory: int = 256 << 20,
+        is_reduced: bool = True,
+    ) -> None:
+        self.names, self._search, self._sizes = frozenset(names), search, sizes
+        self._most_slots, self._is_reduced = memory // _BYTES, is_reduced
+        self.bound: RunBound | None = None
+        self._turns = self._all_turns()
+        self.has_ended = False
+
+    def violation(self, work: float) -> Reachable | None:
+        """Continue for some work, once the search has chosen the inputs. Raises `ReplayError`."""
+        search, deadline = self._search, allowance(work)
+        is_ready = search.compiled is not None and (search.steps >= _SEARCHED or search.idle)
+        try:
+            while is_ready and deadline.remaining > 0 and not self.has_ended:
+                if (found := next(self._turns)) is not None:
+                    self.has_ended = True
+                    return search.shortened(*search.in_model(found))
+        except (StopIteration, NoCompiler, OutOfTime):
+            self.has_ended = True
+        return None
+
+    def _all_turns(self) -> Turns[Found]:
+        search, model = self._search, self._search.model
+        assert search.compiled is not None
+        known = search.compiled.seeds[0].library
+        scope = run_scope(model, [*claim_needs(model, self.names).values()], self._sizes)
+        starts = [] if scope is None else initial_states(model, scope, allowance(1.0))
+        if scope is None or not starts:
+            return
+        with libraries(known.described) as new:
+            library = new(0)
+        instance, (amounts, pauses) = Instance(scope), _inputs(known)
+        shown = scope if model.positions is None else scope.without(model.positions.name)
+        slots, states, stored = _SLOTS, 0, [self._stored(library, instance, s) for s in starts]
+        values = library.values(instance, starts[0])
+        inputs = values.cells(amounts), values.cells(pauses)
+        for budget in _budgets(_has_faults(library)):
+            before, states = states, 0
+            for start, renamings in stored:
+                state = _State.FULL
+                while state == _State.FULL:
+                    claims = library.flags(self.names)  # C keeps the pointer
+                    given = *budget, slots, self._is_reduced, *inputs, renamings
+                    state = library.c.begin_runs(start, claims, *given)
+                    while state == _State.RUNNING:
+                        state = library.c.continue_runs(TURN)
+                        spend(library.unspent())
+                        yield None
+                    if state == _State.FULL and slots == self._most_slots:
+                        return
+                    wanted = max(slots, _GROWTH * library.c.states_seen())
+                    slots = min(self._most_slots, wanted)
+                if state == _State.VIOLATED:
+                    yield search.certain(library.violation(library.c.violating_point()))
+                if state != _State.COMPLETE:
+                    return
+                states += library.c.states_seen()
+            if states > len(stored) or before:
+                self.bound = RunBound(*budget, shown.describe(model), amounts, pauses, states)
+
+    def _stored(self, library: Library, instance: Instance, start: Structure) -> tuple[int, int]:
+        """Return the ids of an initial state with clocks of one rate, and of its renamings."""
+        stepper, sorts = self._search.stepper, library.described.unit.sorts
+        stepper.inputs.renew(instance.scope.parameters)
+        start = self._search.in_search(start, drifts=False)
+        values, sizes, total = library.values(instance, start), {}, 1
+        for sort in symmetric_sorts(stepper.model, start) if self._is_reduced else ():
+            # Steps take the first unused value of a consumed sort, which is not symmetric.
+            more = total * factorial(size := len(start.carriers[sort]))
+            if sort in sorts and sort not in stepper.consumed and more <= _MOST_RENAMINGS:
+                sizes[sort], total = size, more
+        orders = ([*map(values.cells, permutations(range(sizes.get(sort, 0))))] for sort in sorts)
+        return library.stored(instance, 0, start), values.store(len(sorts), [*product(*orders)])
+
+
+def _has_faults(library: Library) -> bool:
+    stepper = library.described.stepper
+    kinds = Kind.DELAY, Kind.FORGERY
+    return bool(stepper.resent) or any(m.is_fault or m.kind in kinds for m in stepper.moves)
+
+
+def _budgets(has_faults: bool) -> Iterator[tuple[int, int]]:
+    """Yield requests and faults. Each budget contains the one before."""
+    faults = 0
+    for requests in range(1, _LARGEST + 1):
+        yield requests, faults
+        if has_faults and requests // 2 > faults:
+            yield requests, (faults := faults + 1)
+
+
+def _inputs(library: Library) -> tuple[tuple[int, ...], tuple[int, ...]]:
+    """Return the amounts and the nanoseconds of ticks that a search has used most.
+
+    Each input gets its own first choice, since its guard may refuse the others.
+    """
+    described, stepper = library.described, library.described.stepper
+    of_input, ticks = defaultdict[Sequence[int], Counter[int]](Counter), Counter[int]()
+    for move, place, value in library.c.value_at(library.c.inputs_used()).contents.rows():
+        if described.moves[move] is stepper.tick:
+            ticks[-(-value // NANOSECONDS) * NANOSECONDS] += 1
+        else:
+            of_input[move, place][value] += 1
+    inputs = sorted(of_input.values(), key=lambda counts: -counts.total())
+    amounts: dict[int, None] = {}
+    for counts in inputs:
+        if not any(counts[known] * 10 >= counts.total() for known in amounts):
+            amounts[counts.most_common(1)[0][0]] = None
+    others = (value for value, _ in sum(inputs, Counter[int]()).most_common())
+    wanted = min(_MOST_AMOUNTS, max(_AMOUNTS, len(amounts)))
+    chosen = [*dict.fromkeys((*amounts, *others, 1, 2))][:wanted]
+    shapes = (shape for move in described.moves for _, shape in move.drawn)
+    sorts = (sort for shape in shapes if not isinstance(shape, str) for sort in leaves(shape))
+    pauses = (amount for amount, _ in ticks.most_common(_PAUSES))
+    has_amounts = INT in sorts_inside(stepper.model, *sorts)
+    return tuple(sorted(chosen)) if has_amounts else (), tuple(sorted(pauses))

@@ -1,0 +1,155 @@
+"""All runs within a budget: each bug lies in the least budget that has it, with and without
+reductions, and a report states the bounds."""
+
+import pytest
+from accordant.modelcheck.confirm import confirmed
+from accordant.modelcheck.instances.needs import claim_needs
+from accordant.modelcheck.novelty import all_runs
+from accordant.modelcheck.novelty.all_runs import AllRuns
+from accordant.modelcheck.novelty.private_steps import private_moves
+from accordant.modelcheck.novelty.search import NoveltySearch
+from accordant.native.build import compiler
+
+from tests.command.running import ROOT, run
+from tests.compiling import compile_spec, model_of
+
+pytestmark = [pytest.mark.ci, pytest.mark.skipif(compiler() is None, reason="needs a C compiler")]
+
+SHOP = """protocol Shop
+opaque Item
+request Buy(item: Item, amount: int)
+service Db:
+    spent: int
+    operation read(): int = spent
+    operation charge(amount: int): spent += amount
+role Web:
+    async on request Buy(item, amount) by item when 700 <= amount <= 1000:
+        let before = await Db.read()
+        if before + amount <= 1000: await Db.charge(amount) until answered
+"""
+ALONE = SHOP.replace("role Web:", "role Web single:").replace(" by item", "")
+LIMIT = "safety limit: Db.spent <= 1000\n"
+
+LINK = """protocol Link
+request Send
+message Number(n: int) KIND
+role Sender single never crashes:
+    next: int
+    on request Send:
+        next += 1
+        send Number(next) to Receiver
+role Receiver single never crashes:
+    last: int
+    got: int
+    on Number(n):
+        assert CLAIM
+        last := n
+        got += 1
+"""
+
+LEASE = """protocol Lease
+clocks drift 0 percent
+request Take
+role Holder single never crashes:
+    renewals: int
+    until: int
+    timer renew after 400
+    on request Take when until = 0:
+        until := now + 700
+        arm renew
+    on timeout renew:
+        renewals += 1
+        assert now < until
+        arm renew
+"""
+
+
+def link(kind, claim):
+    return LINK.replace("KIND", kind).replace("CLAIM", claim)
+
+
+def enumerated(model, monkeypatch, largest=4, **options):
+    """Return the enumerations with and without the reductions, each with what it has found."""
+    monkeypatch.setattr(all_runs, "_LARGEST", largest)
+    monkeypatch.setattr(all_runs, "_SEARCHED", 0)
+    search = NoveltySearch(model)
+    while search.compiled is None or search.steps < 20_000:
+        search.actions(frozenset({"none"}), 0.5)
+    both = (AllRuns(search, claim_needs(model), is_reduced=on, **options) for on in (True, False))
+    return [(runs, confirmed(model, runs.violation(600))) for runs in both]
+
+
+CASES = {
+    "two tasks race": (SHOP + LIMIT, (1, 0)),
+    "a call is repeated": (ALONE + LIMIT, (2, 0)),
+    "a claim reads where a task waits": (
+        SHOP.replace(" by item", "") + "safety apart: forall a, b: Web: "
+        "not (a.Buy.awaits = Db.read and b.Buy.awaits = Db.charge)\n",
+        (1, 0),
+    ),
+    "a duplicate": (link("", "got < 4"), (3, 1)),
+    "a message overtakes": (link("at most once", "n > last"), (1, 0)),
+    "a timer is due after a deadline": (LEASE, (2, 0)),
+}
+
+
+@pytest.mark.parametrize(("text", "last_safe"), CASES.values(), ids=CASES)
+def test_a_bug_lies_in_the_least_budget_that_has_it(text, last_safe, monkeypatch):
+    for runs, found in enumerated(model_of(text), monkeypatch):
+        assert found is not None
+        assert (runs.bound.requests, runs.bound.faults) == last_safe
+
+
+def test_a_fifo_link_keeps_its_order(monkeypatch):
+    for runs, found in enumerated(model_of(link("fifo", "n = last + 1")), monkeypatch):
+        assert (found, runs.bound.requests, runs.bound.states) == (None, 4, 15)
+
+
+def test_the_reductions_visit_fewer_states(monkeypatch):
+    model = model_of(SHOP + "safety positive: Db.spent >= 0\n")
+    (reduced, first), (whole, second) = enumerated(model, monkeypatch, largest=3)
+    assert (first, second) == (None, None)
+    assert (reduced.bound.requests, reduced.bound.faults) == (whole.bound.requests, 1) == (3, 1)
+    assert reduced.bound.sizes.startswith("2 Web")
+    assert any(700 <= amount <= 1000 for amount in reduced.bound.amounts)
+    assert reduced.bound.states * 2 < whole.bound.states  # symmetry alone gives less than half
+
+
+def test_a_step_that_other_code_can_notice_is_not_private():
+    def private(text):
+        return {move.origin.name for move in private_moves(NoveltySearch(model_of(text)).stepper)}
+
+    assert len(private(SHOP + LIMIT)) == 2
+    counted = SHOP.replace("role Web:", "role Web:\n    done: int") + "        done += 1\n"
+    assert not private(counted + "safety few: forall w: Web: w.done < 9\n")
+    watched = ALONE + "    on request Peek: assert self.Buy.awaits != Db.charge\nrequest Peek\n"
+    assert not private(watched)
+
+
+def test_a_budget_with_an_overflow_or_too_many_states_does_not_count(monkeypatch):
+    growing = link("fifo", "n != 0").replace("next += 1", "next := (next + 2000) * (next + 2000)")
+    for runs, found in enumerated(model_of(growing), monkeypatch):
+        assert (found, runs.has_ended, runs.bound.requests) == (None, True, 2)
+    monkeypatch.setattr(all_runs, "_SLOTS", 16)
+    model = model_of(SHOP + "safety positive: Db.spent >= 0\n")
+    for runs, found in enumerated(model, monkeypatch, memory=2000):
+        assert (found, runs.has_ended, runs.bound.states < 200) == (None, True, True)
+
+
+@pytest.mark.slow
+def test_two_refunds_that_do_not_race_have_four_requests_and_two_faults(monkeypatch):
+    model = compile_spec(ROOT / "benchmarks/unproved/eventyay_fix.accord").model
+    monkeypatch.setattr(all_runs, "_LARGEST", 4)
+    search = NoveltySearch(model)
+    assert search.violation(None, 3) is None
+    runs = AllRuns(search, claim_needs(model))
+    assert runs.violation(600) is None
+    assert (runs.bound.requests, runs.bound.faults) == (4, 2)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("command", ["verify", "explore"])
+def test_an_unproved_claim_gets_its_line_and_does_not_pass(command):
+    told = run(command, ROOT / "benchmarks/unproved/eventyay_fix.accord", "--timeout", "90")
+    assert told.code == 3 or (command, told.code) == ("verify", 1)
+    assert "no violation in any run with up to" in told.out
