@@ -15,8 +15,8 @@ ends with the ratios of the slowest seed to `check`, and to plain `explore` if t
 With `--flawed`, plain `verify` gets each spec of specs/flawed without its scenarios, and with three
 seeds the textbook Raft that commits entries of older terms. The aim is 30 seconds for each.
 
-With `--reported`, plain `verify` runs once on each spec that was written from a public bug report
-after the searches had been tuned.
+With `--reported`, plain `verify` runs once on each spec of benchmarks/reported. These were written
+from public bug reports, and no search was tuned on them.
 """
 
 from __future__ import annotations
@@ -82,15 +82,6 @@ TUNED = {
     "dequeued_workflow_dropped": Case(
         "Client=1,Executor=1,Workflow=2,Partition=2", "dequeued_ends"
     ),
-}
-SET_ASIDE = {
-    "limiter_broken": Case("Front=1,Call=2,Count=2"),
-    "kafka_broken": Case("Replica=2,Record=1,Epoch=3,Offset=2"),
-    "terms_broken": Case("Server=2,Command=2,Term=2,Index=2"),
-    "raft_membership_broken_plain": Case("Server=4,Term=4,Index=2"),
-    "ledger_closed_before_acknowledged_entry": Case("Bookie=2,Client=1,Entry=2,Payload=1"),
-}
-REPORTED = {
     "eliza_sweep_refund": Case("Api=1,Cron=1"),
     "etcd_stale_revoke": Case("Member=2,Client=1"),
     "hyperswitch_refunds": Case("Router=2,Scheduler=1,PaymentId=1"),
@@ -100,7 +91,15 @@ REPORTED = {
     "redisraft_no_noop": Case("Server=3"),
     "zeebe_configure_term": Case("Server=3"),
 }
-CASES = TUNED | SET_ASIDE | REPORTED
+SET_ASIDE = {
+    "limiter_broken": Case("Front=1,Call=2,Count=2"),
+    "kafka_broken": Case("Replica=2,Record=1,Epoch=3,Offset=2"),
+    "terms_broken": Case("Server=2,Command=2,Term=2,Index=2"),
+    "raft_membership_broken_plain": Case("Server=4,Term=4,Index=2"),
+    "ledger_closed_before_acknowledged_entry": Case("Bookie=2,Client=1,Entry=2,Payload=1"),
+}
+CASES = TUNED | SET_ASIDE
+REPORTED = sorted(path.stem for path in (FOLDER / "reported").glob("*.accord"))
 TIMES_BEST, TIMES_CHECK = 3, 15
 _MISSED = ("unknown", "not inductive")
 
@@ -168,7 +167,7 @@ def run_flawed(specs: dict[str, str], jobs: Sequence[str]) -> bool:
 
 def run_reported(name: str, jobs: Sequence[str], timeout: str) -> bool:
     """Print whether `verify` finds the bug of a spec; return whether its verdict is not wrong."""
-    one = run("verify", str(CASES[name].folder / f"{name}.accord"), *jobs, "--timeout", timeout)
+    one = run("verify", str(FOLDER / "reported" / f"{name}.accord"), *jobs, "--timeout", timeout)
     result = f"missed: {one.status}" if one.status in _MISSED else one.status
     print(f"{name:42}{one.cpu:8.1f} CPU seconds  {result}", flush=True)
     return one.status in ("refuted", *_MISSED)

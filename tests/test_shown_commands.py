@@ -84,7 +84,7 @@ ARGUMENTS = {
     "python -m benchmarks.ablation.rows": "tests/prove/integers/ledger.accord",
     "python -m benchmarks.refute": "limiter_broken",
     "python -m benchmarks.refute --flawed": "pn_counter_one_total",
-    "python -m benchmarks.refute --reported --jobs 1 --timeout 40": "etcd_stale_revoke",
+    "python -m benchmarks.refute --reported --jobs 1 --timeout 40": "gumroad_refund_webhook",
     "python -m benchmarks.operations": "variables --sizes 2",
     "python -m benchmarks.service_changes": "orders-operation",
     "python -m benchmarks.outlines": "elector",
