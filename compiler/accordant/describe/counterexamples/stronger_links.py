@@ -22,8 +22,8 @@ from accordant.verdict import Reachable
 
 _NETWORK: Final = re.compile(r"(?m)^network\b([^#\n]*)")
 
-_WORK_PER_STEP: Final = 0.12
-_MOST_WORK: Final = 4.0
+_WORK_PER_STEP: Final = 0.1
+_MOST_WORK: Final = 2.0
 """The work of the search grows with the length of the known execution, up to this."""
 
 
