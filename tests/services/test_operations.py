@@ -370,7 +370,7 @@ def test_a_version_that_takes_no_locks_is_kept_out(url, shop):
             await node.call("add", ("a",))
             assert json.loads(sql(url, identity)[0][0])["format"] == 5
             adding(shop, new, most=old.cluster.most).add("a")
-            assert json.loads(sql(url, identity)[0][0])["format"] == 6
+            assert json.loads(sql(url, identity)[0][0])["format"] == 7
             with pytest.raises(ServiceError, match="use the newer module"):
                 await node.call("add", ("a",))
 

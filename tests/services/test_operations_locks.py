@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import json
 import threading
 import time
 from concurrent.futures import Future, ThreadPoolExecutor, wait
@@ -12,8 +13,9 @@ from itertools import count, product
 import pytest
 import sqlalchemy as sa
 from accordant_runtime import CallRefused, ServiceError
-from accordant_runtime.services.mapping.locking import locks, transaction
+from accordant_runtime.services.mapping.locking import advisory, plan, row_locks, transaction
 from accordant_runtime.services.mapping.locking.habits import Habits
+from accordant_runtime.services.mapping.locking.locks import Scope
 from accordant_runtime.services.sql.database import QueuedCall
 
 from tests.servers.postgresql import shared
@@ -92,6 +94,14 @@ class Rig:
             self.pause(threading.get_ident())
             return result
 
+    def crowded(self, operation, *arguments):
+        """Make a direct call in a transaction that has no room for more advisory locks."""
+        with self.engine.begin() as connection:
+            crowd(connection)
+            result = getattr(store_on(connection), operation)(*arguments)
+            self.pause(threading.get_ident())
+            return result
+
     def node(self, operation, *arguments):
         call = self._connection.call(operation, arguments)
         return asyncio.run_coroutine_threadsafe(call, self._loop).result()
@@ -101,6 +111,12 @@ class Rig:
         inner = self._connection._inner
         queued = [QueuedCall(Future(), call[0], call[1:]) for call in calls]
         asking = inner._ask(lambda: inner._run_calls(queued))
+        return asyncio.run_coroutine_threadsafe(asking, self._loop).result()
+
+    def alone(self, operation, *arguments):
+        """Have the node make one attempt at a call."""
+        inner = self._connection._inner
+        asking = inner._ask(lambda: inner._run_alone(QueuedCall(Future(), operation, arguments)))
         return asyncio.run_coroutine_threadsafe(asking, self._loop).result()
 
     def reset(self):
@@ -140,6 +156,11 @@ class Rig:
             if not other:
                 return
             yield ([got, other[0].result()], self.state()) in allowed
+
+
+def crowd(connection):
+    held = json.dumps([(1, number, True) for number in range(advisory.LIMIT)])
+    connection.exec_driver_sql(f"SET LOCAL accordant.held = '{held}'")
 
 
 def answer(way, *call):
@@ -182,6 +203,7 @@ def rig(lasting):
 
 
 WAYS = [("direct", "direct"), ("direct", "node"), ("node", "direct")]
+WITH_ENTRIES = [("crowded", "direct"), ("direct", "crowded"), ("crowded", "crowded")]
 
 
 @pytest.mark.parametrize("kind", NEEDED_BY)
@@ -200,8 +222,13 @@ def test_a_node_takes_the_same_locks(rig, kind):
     assert set(rig.schedules(*NEEDED_BY[kind], ("node", "direct"))) == {True}
 
 
+@pytest.mark.parametrize("ways", [*WITH_ENTRIES, ("crowded", "node")], ids="-".join)
+def test_an_entry_and_an_advisory_lock_exclude_each_other(rig, ways):
+    assert set(rig.schedules(*NEEDED_BY["absent key"], ways)) == {True}
+
+
 @pytest.mark.slow
-@pytest.mark.parametrize("ways", WAYS, ids="-".join)
+@pytest.mark.parametrize("ways", WAYS + WITH_ENTRIES, ids="-".join)
 @pytest.mark.parametrize("foresees", [True, False], ids=["foreseen", "on demand"])
 def test_all_interleavings_have_a_serial_outcome(rig, ways, foresees, record_property, monkeypatch):
     if not foresees:
@@ -222,14 +249,13 @@ def test_without_one_kind_of_lock_some_interleaving_is_wrong(rig, kind, monkeypa
             return "value of a sum"
         return "absent key" if scope.shapes else "table"
 
-    def taking(wanted, held):
-        wanted = [*wanted]
-        locks.taking([one for one in wanted if kind_of(one.scope) == kind], held)  # as if taken
-        return locks.taking(wanted, held)
+    def add(self, needs, add=plan.Plan.add):
+        add(self, (n for n in needs if not isinstance(n[0], Scope) or kind_of(n[0]) != kind))
 
-    monkeypatch.setattr(transaction, "taking", taking)
+    monkeypatch.setattr(plan.Plan, "add", add)
     if kind == "row":
-        monkeypatch.setattr(transaction, "_LOCKING", "")
+        monkeypatch.setattr(row_locks, "LOCKING", "")
+        monkeypatch.setattr(transaction, "_NO_WAIT", "")
     assert not all(rig.schedules(*NEEDED_BY[kind]))
 
 
@@ -294,6 +320,19 @@ def test_now_is_read_after_the_last_wait(rig, way):
     assert stamping.result() >= released
 
 
+def test_now_is_read_after_a_lock_that_was_only_tried(rig, monkeypatch):
+    times = []
+
+    def selecting(*arguments, selecting=transaction.LockingTransaction.selecting):
+        time.sleep(0.005)
+        times.append(int(time.time() * 1000))
+        selecting(*arguments)
+
+    monkeypatch.setattr(Habits, "needs", lambda *_: ())
+    monkeypatch.setattr(transaction.LockingTransaction, "selecting", selecting)
+    assert rig.direct("stamp", "ann") >= times[0]
+
+
 def test_now_never_decreases(rig):
     later = int(time.time() * 1000) + 60_000
     rig.direct("stamp", "ann")
@@ -337,24 +376,50 @@ def test_a_caller_with_a_snapshot_is_refused(rig, level):
         assert connection.exec_driver_sql("SELECT count(*) FROM closed").scalar() == 0
 
 
-def test_a_transaction_with_many_locks_takes_the_whole_service_instead(rig):
-    held = "SELECT count(*) FROM pg_locks WHERE locktype = 'advisory' AND pid = pg_backend_pid()"
+@pytest.mark.parametrize("way", ["direct", "node"])
+def test_a_call_that_has_restarted_too_often_takes_the_whole_service(rig, way, monkeypatch):
+    monkeypatch.setattr(plan, "RESTARTS", 1)
+    monkeypatch.setattr(Habits, "needs", lambda *_: ())
+    modes = "SELECT mode FROM pg_locks WHERE NOT granted AND relation = 'bank__store'::regclass"
     with rig.engine.begin() as connection:
-        connection.exec_driver_sql(f"SET LOCAL {locks.COUNTER} = 1000000")
-        assert store_on(connection).close("new")
-        assert connection.exec_driver_sql(held).scalar() == 0
-        assert connection.exec_driver_sql("SHOW lock_timeout").scalar() == "0"
-        moving = rig.begin(rig.direct, *MOVES[2])
-    assert moving.result() is False
+        store_on(connection).visit("ann")
+        visiting = rig.begin(getattr(rig, way), "visit", "ann")
+        assert rig.watcher.execute(modes).fetchall() == [("ExclusiveLock",)]
+    assert visiting.result() == 2
+    assert set(rig.schedules(*NEEDED_BY["absent key"], (way, "direct"))) == {True}
 
 
-def test_it_keeps_its_usual_locks_while_another_transaction_has_called(rig):
-    with rig.engine.begin() as other, rig.engine.begin() as connection:
-        store_on(other).visit("bob")
-        connection.exec_driver_sql(f"SET LOCAL {locks.COUNTER} = 1000000")
-        assert store_on(connection).close("new")
-        moving = rig.begin(rig.direct, *MOVES[2])
-    assert moving.result() is False
+def test_a_waiting_call_does_not_keep_an_entry_from_its_owner(rig):
+    with rig.engine.begin() as connection:
+        crowd(connection)
+        assert store_on(connection).visit("ann") == 1
+        visiting = rig.pool.submit(rig.direct, "visit", "ann")
+        assert not wait([visiting], 0.1).done
+        assert store_on(connection).visit("ann") == 2
+    assert visiting.result() == 3
+
+
+def test_locks_that_a_savepoint_has_freed_are_taken_again(rig):
+    for is_crowded in False, True:
+        with rig.engine.begin() as connection:
+            if is_crowded:
+                crowd(connection)
+            with connection.begin_nested() as savepoint:
+                store_on(connection).visit("ann")
+                savepoint.rollback()
+            own = store_on(connection).visit("ann")
+            visiting = rig.begin(rig.direct, "visit", "ann")
+        assert visiting.result() == own + 1
+
+
+def test_a_node_that_gives_up_waiting_leaves_no_error_in_the_log(rig):
+    log = shared().directory / "log"
+    before = log.read_text().count("ERROR")
+    with rig.engine.begin() as connection:
+        store_on(connection).pay("ann", 1)
+        [(_, outcome)] = rig.alone("pay", "ann", 1)
+    assert "a row is locked" in str(outcome)
+    assert log.read_text().count("ERROR") == before
 
 
 def test_calls_on_other_keys_do_not_wait(rig):

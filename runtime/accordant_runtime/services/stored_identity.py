@@ -2,9 +2,10 @@
 
 The identity is a JSON object with these fields:
 
-- `format`: 4; 5 if some variables are in the application's tables; 6 if its transactions also take
-  locks. The formats 1 to 3 lack some fields, and are migrated when a node opens the place. Only an
-  SQL database whose tables have names of that time stays at 3 (table_names.py).
+- `format`: 4; 5 if some variables are in the application's tables; 7 if its transactions also take
+  locks. The formats 1 to 3 lack some fields, and 6 is 7 without entries as locks. They are migrated
+  when a node opens the place. Only an SQL database whose tables have names of that time stays at 3
+  (table_names.py).
 - `protocol`, `service`: whose state it is.
 - `instance`: a random name, which nodes record.
 - `versions`: the `SPEC_SHA256` of each version that it has had, the newest last.
@@ -41,9 +42,9 @@ MAPPED_FORMAT: Final = 5
 """The format of a service with mapped variables. It keeps out runtimes that would look for those in
 tables of their own."""
 
-LOCKING_FORMAT: Final = 6
+LOCKING_FORMAT: Final = 7
 """The format of such a service while it offers operations. It keeps out runtimes and modules that
-would write without its locks."""
+would write without its locks, or overlook its entries (mapping/locking/advisory.py)."""
 
 
 class Fields(msgspec.Struct, frozen=True):
@@ -105,6 +106,11 @@ class Identity(msgspec.Struct, frozen=True):
     def is_mapped(self) -> bool:
         """Whether the service runs on the application's tables."""
         return self.mapped is not msgspec.UNSET
+
+    @property
+    def takes_locks(self) -> bool:
+        """Whether the service offers operations on the application's tables."""
+        return self.format > MAPPED_FORMAT
 
     @property
     def mapped_variables(self) -> tuple[str, ...]:

@@ -137,7 +137,8 @@ class Link:
         has_written = self._has_written and self.is_in_transaction
         self._has_written = has_written or postgresql_script.may_write(statements)
         # Without writes, it does no harm that the commit is sent before the check is read.
-        guarded = postgresql_script.count_guarded(statements) if self._has_written else 0
+        needs_block = self._has_written or statements[-1][0] == postgresql_script.WAITED
+        guarded = postgresql_script.count_guarded(statements) if needs_block else 0
         answers = _Answers([[] for _ in statements], committed_after)
         if guarded or not any(values for _, values in statements):
             script = self._script(statements, guarded, has_written=has_written)

@@ -57,6 +57,9 @@ OVERLAPPED: Final = "the transaction has overlapped another one"
 TURN: Final = "DO $turn$"
 """The beginning of the statement `turn`, which only takes a lock."""
 
+WAITED: Final = "SELECT /* the locks have been taken */ 1"
+"""The statement after some that only wait for locks. They run in the block, and have no results."""
+
 LOCK_TIMEOUT: Final = "55P03"
 CONFLICTS: Final = ("40001", "40P01", LOCK_TIMEOUT)
 """The codes of a serialization failure, a deadlock, and a lock that did not come in time."""
@@ -323,7 +326,7 @@ def count_guarded(statements: Sequence[Statement]) -> int:
     texts = [text for text, _ in statements]
     end = next((at for at, one in enumerate(texts) if one in (UNLOCK, SQL["commit"])), len(texts))
     first = texts[:end]
-    if any(one.startswith(CHECK) for one in first):
+    if any(one.startswith((CHECK, WAITED)) for one in first):
         return end
     commits_writes = end < len(texts) and any(one.startswith(_WRITES) for one in first)
     return end if commits_writes and not any(one.startswith("BEGIN") for one in first) else 0

@@ -58,6 +58,8 @@ class Rows:
     """
     others_may: Collection[Literal["update", "delete"]] = ()
     """What other code may do to these rows through the ORM. The spec must declare those writes."""
+    guarded_by: object = None
+    """A mapped foreign key. Your own code locks the row it leads to, and so do operations."""
 
 
 class Tables:

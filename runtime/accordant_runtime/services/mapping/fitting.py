@@ -19,6 +19,7 @@ from accordant_runtime.services.mapping.dialect import (
     Use,
     reason_of,
 )
+from accordant_runtime.services.mapping.guard_rows import add_guard
 from accordant_runtime.services.mapping.layout import (
     Group,
     MappedTable,
@@ -76,6 +77,10 @@ def fit(
             raise Misfit(f"it has no variable `{name}`; there are: {known}")
         with _about(f"`{name}`"):
             variables[name] = fitter.variable(name, rows)
+    for name, rows in given.items():
+        if rows.guarded_by is not None:
+            with _about(f"`guarded_by` of `{name}`"):
+                add_guard(declaration, variables[name].table, rows, library)
     tables = [*fitter.tables.values()]
     _check_opaque_types(tables)
     check_numbers(variables, declaration.numbered.values())

@@ -123,6 +123,19 @@ class Variable:
         return [*self.keys] == self.table.key
 
 
+@dataclass(frozen=True, eq=False)
+class Guard:
+    """The `guarded` table's foreign key from a `column` to the `referenced` one of a `table`.
+
+    Other code locks the row there before it uses those that refer to it. Tables are named in SQL.
+    """
+
+    guarded: str
+    column: Column
+    table: str
+    referenced: str
+
+
 @dataclass(eq=False)
 class MappedTable:
     """A `stored` table. A `Row` of it has the `key`, and then the `values` of all `variables`.
@@ -149,6 +162,7 @@ class MappedTable:
     no_delete: str | None = None
     reached: set[TableName] = field(default_factory=set)
     next_number: Statement | None = None
+    guard: Guard | None = None
 
     @cached_property
     def counter(self) -> Field | None:

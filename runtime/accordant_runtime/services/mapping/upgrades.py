@@ -32,7 +32,7 @@ def obstacle(
     """Return what makes a rolling upgrade unsound, if this is one."""
     if before.versions == after.versions or len(after.admitted) == 1:
         return None
-    if before.format != after.format:
+    if before.takes_locks != after.takes_locks:
         return "only one of the versions offers operations, and so takes locks"
     shared = _shared_with_older(declaration, variables, before, after)
     return shared and f"the versions would change `{shared}` for each other through its rows"

@@ -83,14 +83,14 @@ class Lender(Protocol):
 
 
 class Borrowed(ABC):
-    """The connection of the present `lender`. Its transaction `is_crowded` with locks, or not."""
+    """The connection of the present `lender`. Earlier calls have left the locks in `held`."""
 
     sql: Mapping[str, str]
     views: Views
 
     def __init__(self, lender: Lender) -> None:
         self.lender = lender
-        self.is_crowded = False
+        self.held = ""
 
     @abstractmethod
     def enter(self) -> str:
@@ -111,15 +111,11 @@ class Borrowed(ABC):
     def follow(self, entered: Borrowed) -> None:
         """Serve the call that another one has entered."""
         self.lender = entered.lender
-        self.is_crowded = entered.is_crowded
+        self.held = entered.held
 
     def give_back(self) -> None:
         """Forget the connection, which may be closed only when nothing refers to it."""
         del self.lender
-
-    def lock_service(self, own: str) -> bool:
-        """Try to keep out all other calls, given the service's `own` table."""
-        return False
 
     def run(self, statements: Sequence[Statement]) -> list[Result]:
         """Run statements, in one round trip if the library can. Raises `Failure`."""

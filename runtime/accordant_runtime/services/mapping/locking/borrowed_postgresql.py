@@ -17,6 +17,7 @@ from accordant_runtime.services.engines.postgresql_session import Session, choos
 from accordant_runtime.services.mapping.declared import Tables
 from accordant_runtime.services.mapping.dialect import Dialect
 from accordant_runtime.services.mapping.library import Library
+from accordant_runtime.services.mapping.locking.advisory import HELD
 from accordant_runtime.services.mapping.locking.borrowed import (
     OMITTED,
     Borrowed,
@@ -25,7 +26,7 @@ from accordant_runtime.services.mapping.locking.borrowed import (
     Rows,
     split,
 )
-from accordant_runtime.services.mapping.locking.locks import COUNT, COUNTER
+from accordant_runtime.services.mapping.locking.row_locks import array
 from accordant_runtime.services.mapping.models import Misfit
 from accordant_runtime.services.mapping.place import sessions_of
 from accordant_runtime.services.mapping.postgresql import PostgreSQL
@@ -41,29 +42,15 @@ from accordant_runtime.services.sql_views.view_dialects import PostgreSQLViews
 
 _SQL: Final = {**TEMPLATES, **OMITTED}
 
-_MOST_LOCKS: Final = (
-    "current_setting('max_locks_per_transaction')::int8 "
-    "* current_setting('max_connections')::int8 / 4"
-)
-"""A quarter of what the server has room for. A transaction with more locks the whole service."""
-
 _ENTER: Final = f"""SELECT current_setting('transaction_isolation'),
     ROW(current_database(), current_user, current_schemas(false), current_setting('datestyle'),
         current_setting('intervalstyle'), current_setting('extra_float_digits'))::text,
-    {COUNT} > {_MOST_LOCKS}"""
+    {HELD}"""
 _SESSION: Final = """SELECT current_user, current_setting('search_path'),
     starts_with(current_setting('datestyle'), 'ISO') AND current_setting('intervalstyle')
         = 'postgres' AND current_setting('extra_float_digits')::int > 0"""
 _WITH_POLICY: Final = """SELECT id::text FROM unnest($1) AS name, to_regclass(name) AS id
     WHERE row_security_active(id)"""
-_LOCK_SERVICE: Final = f"""DO $$ DECLARE usual text := current_setting('lock_timeout'); BEGIN
-        PERFORM set_config('lock_timeout', '200ms', true);
-        {{0}};
-        PERFORM set_config('lock_timeout', usual, true);
-    EXCEPTION WHEN lock_not_available OR deadlock_detected THEN
-        PERFORM set_config('{COUNTER}', ({_MOST_LOCKS} * 7 / 8)::text, true);
-    END $$"""
-"""After a failure, the transaction goes on with its usual locks for some more calls."""
 
 _CONFLICTS: Final = ("40001", "40P01")
 _NOT_OF_ROWS: Final = ("08", "25", "3F", "42", "53", "55", "57", "58", "XX")
@@ -85,13 +72,12 @@ class BorrowedPostgreSQL(Borrowed):
 
     def enter(self) -> str:
         """Check the transaction, and return all that a tenant's connections may differ in."""
-        [[(level, place, is_crowded)]] = self.run([(_ENTER, ())])
+        [[(level, place, self.held)]] = self.run([(_ENTER, ())])
         if level not in ("read committed", "read uncommitted"):  # which mean the same
             raise Misfit(
                 f"the caller's transaction is {level.upper()}, so it would not see what others "
                 "have committed while it waited for a lock; call operations at READ COMMITTED"
             )
-        self.is_crowded = is_crowded == "t"
         return place
 
     def open(self, own: str, tables: Tables, library: Library) -> Dialect:
@@ -131,12 +117,6 @@ class BorrowedPostgreSQL(Borrowed):
         self._sessions.context = None
         self._dialect.forget_context()
 
-    def lock_service(self, own: str) -> bool:
-        """Wait only briefly, since another call may be waiting for one of our locks."""
-        self.run([(_LOCK_SERVICE.format(self.sql["exclusive"].format(own)), ())])
-        self.enter()
-        return self.is_crowded
-
     def is_pooled(self) -> bool:
         """Return False, since each call checks the search path of its own transaction."""
         return False
@@ -152,7 +132,7 @@ class BorrowedPostgreSQL(Borrowed):
         if values and isinstance(values[0], ForEach):
             rows = (json.dumps(one, ensure_ascii=False) for one in json.loads(values[0]))
             return [Command(pieces, [row] * len(order)) for row in rows]
-        given = [_array(one) if isinstance(one, list) else one for one in values]
+        given = [array(one) if isinstance(one, list) else one for one in values]
         return [Command(pieces, [given[at] for at in order])]
 
     def _result(self, text: str, rows: Rows) -> Result:
@@ -189,11 +169,6 @@ def _typed(text: str, schema: str, lists: Sequence[int]) -> tuple[tuple[str, ...
         yield piece
 
     return tuple(typed()), order
-
-
-def _array(texts: Sequence[str]) -> str:
-    quoted = (one.replace("\\", "\\\\").replace('"', '\\"') for one in texts)
-    return "{" + ",".join(f'"{one}"' for one in quoted) + "}"
 
 
 def _text(value: object) -> str:

@@ -28,12 +28,14 @@ from accordant_runtime.services.mapping.declared import Tables, committed_calls
 from accordant_runtime.services.mapping.dialect import quoted, reason_of
 from accordant_runtime.services.mapping.layout import MappedTable, RowId
 from accordant_runtime.services.mapping.locking import restores
+from accordant_runtime.services.mapping.locking.advisory import AdvisoryLocks
 from accordant_runtime.services.mapping.locking.borrowed import (
     Borrowed,
     Duplicate,
     Lender,
 )
 from accordant_runtime.services.mapping.locking.borrowed_sqlite import BorrowedSQLite
+from accordant_runtime.services.mapping.locking.plan import MOST_RESTARTS, Busy, Plan
 from accordant_runtime.services.mapping.locking.service import LockingTransactions
 from accordant_runtime.services.mapping.locking.transaction import LockingTransaction
 from accordant_runtime.services.mapping.models import Misfit
@@ -88,10 +90,16 @@ class DirectCalls:
         """
         name = f"{self._declaration.name}.{operation}"
         attempts = {Conflict: _ATTEMPTS, Duplicate: 2, Outdated: 2, _Restart: _ATTEMPTS}
+        plan = Plan()
         while True:
             try:
                 with refusing(self._declaration.name), _alone_on(lender), lender.atomic():
-                    return self._attempt(lender, operation, arguments)
+                    return self._attempt(lender, operation, arguments, plan)
+            except Busy as error:
+                failure: Failure = error
+                if plan.restarts <= MOST_RESTARTS:
+                    attempts[_Restart] = _ATTEMPTS  # the rollback may have undone a first start
+                    continue
             except Failure as error:
                 failure = error
             attempts[type(failure)] = attempts.get(type(failure), 1) - 1
@@ -106,7 +114,7 @@ class DirectCalls:
         refusal.detail = getattr(failure, "detail", "")
         raise refusal from cause
 
-    def _attempt(self, lender: Lender, operation: str, arguments: Values) -> object:
+    def _attempt(self, lender: Lender, operation: str, arguments: Values, plan: Plan) -> object:
         lender.error = None
         entered = _borrowed(lender)
         key = lender.key, entered.enter(), len(self._places)
@@ -121,7 +129,7 @@ class DirectCalls:
             worker = _Worker(self._declaration, lent, entered, self._caller, self._instances)
             worker.place = key[:2]
         try:
-            return worker.run(entered, operation, arguments)
+            return worker.run(entered, operation, arguments, plan)
         finally:
             worker.borrowed.give_back()
             idle.append(worker)
@@ -183,13 +191,14 @@ class _Worker(LockingTransactions):
     def _start_thread(self) -> None:
         """The caller's thread does the work."""
 
-    def run(self, entered: Borrowed, operation: str, arguments: Values) -> object:
-        """Run the call that a connection has entered."""
+    def run(self, entered: Borrowed, operation: str, arguments: Values, plan: Plan) -> object:
+        """Make an attempt at the call that a connection has entered."""
+        self._plan = plan
         self.borrowed.follow(entered)
         if not (self._identity and self._is_fitted):
             self._restart()
         call = QueuedCall(cast(Any, Future()), operation, self.respelled(operation, arguments))
-        draft = self._transact([call], again=False)
+        draft = self._attempt([call], again=False)
         [(_, outcome)], _ = draft.value
         if isinstance(outcome, Exception):
             raise Violation(str(outcome))
@@ -262,9 +271,8 @@ class _Worker(LockingTransactions):
         known = committed.total
         tenant = [first_start.tenant_row(self._variables)] if self.is_other_tenant else []
         try:
-            if self.borrowed.is_crowded and isinstance(rows, LockingTransaction):
-                rows.is_alone = self.borrowed.lock_service(self._own)
-            first = [self._sql("shared"), self._sql("rows", "", ["identity", *own, *tenant])]
+            lock = self._sql("exclusive" if self._plan.is_whole_service else "shared")
+            first = [lock, self._sql("rows", "", ["identity", *own, *tenant])]
             first.append(restores.query(self._database, self._own))
             first.append(self.borrowed.hiding(self._all_tables()))
             found, counters, hidden = self._database.run(first)[1:]
@@ -287,10 +295,17 @@ class _Worker(LockingTransactions):
         return Begun(rows, values, int(found[0][2]), False, {}, None, None, Footprint(), 0.0)
 
     def _all_tables(self) -> list[str]:
-        """Return the names in SQL of the tables of all variables."""
+        """Return the names in SQL of the tables of all variables, and of their guards."""
         schema = quoted(self._dialect.own_schema() or "main")
         own = [f"{schema}.{quoted(table.name)}" for table in self._stored.values()]
-        return [*own, *(variable.table.stored.sql for variable in self._variables.values())]
+        guards = (guard.table for guard in self._row_locks.guards.values())
+        return [*own, *self._row_locks.tables, *guards]
+
+    def _advisory(self) -> AdvisoryLocks:
+        return AdvisoryLocks(self._own, self.borrowed.held)
+
+    def _take(self, rows: LockingTransaction) -> None:
+        rows.take()
 
     def _effects(self, begun: Begun, calls: Sequence[QueuedCall], *, reserves: bool) -> Effects:
         """The call waits for a lock as long as the caller's own statements would."""

@@ -1,7 +1,6 @@
-"""What an operation will probably lock, so that it can lock all that at once and in one order.
+"""What an operation will probably lock, which is the first plan of a call (plan.py).
 
-Otherwise two opposite transfers would deadlock, which the server notices only after a second. A
-wrong guess locks too much or too late, and changes no result.
+A wrong guess locks too much or costs a restart, and changes no result.
 """
 
 from __future__ import annotations
@@ -12,27 +11,19 @@ from itertools import product
 from typing import Any, Final, NamedTuple
 
 from accordant_runtime.calls import Values
-from accordant_runtime.services.mapping.layout import MappedTable
+from accordant_runtime.services.mapping.layout import Guard, MappedTable
 from accordant_runtime.services.mapping.locking.locks import Scope
-from accordant_runtime.services.sql.tables import Keys
+from accordant_runtime.services.mapping.locking.plan import Need
 from accordant_runtime.types import Shape, within
 
 _MEMORY: Final = 32
 """A habit is kept for so many calls, since some of them return early."""
 
 
-class Need(NamedTuple):
-    """The row with some `values` as its key, or else the lock on them in a scope."""
-
-    subject: MappedTable | Scope
-    values: Keys
-    is_exclusive: bool = True
-
-
 class _Habit(NamedTuple):
     """A `Need`, with the number of an argument in place of each value."""
 
-    subject: MappedTable | Scope
+    subject: MappedTable | Guard | Scope
     arguments: tuple[int, ...]
     is_exclusive: bool
 
@@ -41,13 +32,13 @@ class Habits:
     """Those of an operation with some `parameters`."""
 
     def __init__(self, parameters: Iterable[Shape]) -> None:
-        self.calls = 0
+        self._calls = 0
         self._parameters = [*parameters]
         self._latest: dict[_Habit, int] = {}
 
     def learn(self, arguments: Values, needs: Iterable[Need]) -> None:
         """Note what a call has needed."""
-        self.calls += 1
+        self._calls += 1
         parts = self._parts(arguments)
         for subject, values, is_exclusive in dict.fromkeys(needs):
             numbers = [
@@ -55,8 +46,8 @@ class Habits:
                 for shape, value in zip(_shapes(subject), values, strict=True)
             ]
             if -1 not in numbers:
-                self._latest[_Habit(subject, tuple(numbers), is_exclusive)] = self.calls
-        self._latest = {one: at for one, at in self._latest.items() if at > self.calls - _MEMORY}
+                self._latest[_Habit(subject, tuple(numbers), is_exclusive)] = self._calls
+        self._latest = {one: at for one, at in self._latest.items() if at > self._calls - _MEMORY}
 
     def needs(self, arguments: Values) -> Iterator[Need]:
         """Yield what a call will probably need."""
@@ -76,5 +67,7 @@ class Habits:
         return parts
 
 
-def _shapes(subject: MappedTable | Scope) -> Sequence[Shape]:
-    return subject.shapes if isinstance(subject, Scope) else [one.shape for one in subject.key]
+def _shapes(subject: MappedTable | Guard | Scope) -> Sequence[Shape]:
+    if isinstance(subject, Scope):
+        return subject.shapes
+    return [one.shape for one in ([subject.column] if isinstance(subject, Guard) else subject.key)]

@@ -12,7 +12,7 @@ All writers must know the columns whose values are locked, so the stored identit
 list is sound, since a query that selects by none of its columns locks the table.
 
 A lock's number is a hash of 64 bits. Two names with one number would only wait for each other, and
-no number that the application has chosen is likely to be among ours.
+no number that the application has chosen is likely to be among ours. advisory.py takes the locks.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from enum import Enum
 from hashlib import blake2b
-from typing import Final, NamedTuple
+from typing import Final
 
 import msgspec
 
@@ -30,20 +30,10 @@ from accordant_runtime.services.mapping.columns import Column
 from accordant_runtime.services.mapping.layout import MappedTable
 from accordant_runtime.services.spellings.splitting import canonical
 from accordant_runtime.services.sql.tables import Keys, Table, normal
-from accordant_runtime.services.sql.transaction import Statement
 from accordant_runtime.services.stored_identity import Identity
 from accordant_runtime.types import Shape
 
 _LOCKED_VALUES: Final = "locked values"
-
-COUNTER: Final = "accordant.locks"
-"""The setting that counts the locks of a transaction."""
-
-COUNT: Final = f"coalesce(nullif(current_setting('{COUNTER}', true), ''), '0')::int8"
-
-_TAKE: Final = f"""SELECT set_config('{COUNTER}', ({COUNT} + count(CASE WHEN is_exclusive
-        THEN pg_advisory_xact_lock(number) ELSE pg_advisory_xact_lock_shared(number) END))::text,
-    true) FROM unnest($1::int8[], $2::bool[]) AS wanted (number, is_exclusive)"""
 
 
 @dataclass(frozen=True, eq=False)
@@ -58,14 +48,6 @@ class Scope:
         """Return the number of a lock, which is the same in every process."""
         name = f"accordant {self.name} {self.text(values)}".encode(errors="backslashreplace")
         return int.from_bytes(blake2b(name, digest_size=8).digest(), signed=True)
-
-
-class Lock(NamedTuple):
-    """The lock on some `values` in a `scope`."""
-
-    scope: Scope
-    values: Keys
-    is_exclusive: bool
 
 
 class Scopes:
@@ -109,19 +91,6 @@ def with_locked_values(
         names.setdefault(table, []).append(column)
     founding = identity.founding | {_LOCKED_VALUES: json.dumps(names)}
     return msgspec.structs.replace(identity, founding=founding)
-
-
-def taking(locks: Iterable[Lock], held: dict[int, bool]) -> list[Statement]:
-    """Return what takes the locks that are not `held`, in one order, and add them to those."""
-    wanted: dict[tuple[int, int], bool] = {}
-    for scope, values, is_exclusive in locks:
-        number = scope.number(values)
-        if number not in held or is_exclusive > held[number]:
-            held[number] = wanted[len(values), number] = is_exclusive
-    if not wanted:
-        return []
-    order = sorted(wanted)
-    return [(_TAKE, [[str(number) for _, number in order], [str(wanted[at]) for at in order]])]
 
 
 def _text(values: Keys) -> str:

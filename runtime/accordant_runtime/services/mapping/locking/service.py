@@ -11,19 +11,21 @@ from __future__ import annotations
 
 import time
 from collections.abc import Collection, Iterator, Sequence
-from contextlib import suppress
 from functools import cached_property
 from typing import Final
 
-from accordant_runtime.contract import Role, Write
+from accordant_runtime.contract import Role
 from accordant_runtime.services.declaration import Declaration, Ran
 from accordant_runtime.services.engines.overlaps import Way
 from accordant_runtime.services.indexing.indexes import Searcher
 from accordant_runtime.services.mapping.columns import Column
 from accordant_runtime.services.mapping.connection import MappedTransactions
 from accordant_runtime.services.mapping.layout import MappedTable, columns_of
+from accordant_runtime.services.mapping.locking.advisory import AdvisoryLocks
 from accordant_runtime.services.mapping.locking.habits import Habits
-from accordant_runtime.services.mapping.locking.locks import Lock, Scopes, with_locked_values
+from accordant_runtime.services.mapping.locking.locks import Scopes, with_locked_values
+from accordant_runtime.services.mapping.locking.plan import MOST_RESTARTS, Busy, Need, Plan
+from accordant_runtime.services.mapping.locking.row_locks import RowLocks
 from accordant_runtime.services.mapping.locking.transaction import LockingTransaction
 from accordant_runtime.services.sql.database import Answers, Begun, Effects, QueuedCall, SeenDraft
 from accordant_runtime.services.sql.transaction import (
@@ -32,7 +34,6 @@ from accordant_runtime.services.sql.transaction import (
     Read,
     Statement,
     Transaction,
-    Violation,
 )
 from accordant_runtime.services.stored_identity import LOCKING_FORMAT, Identity
 
@@ -50,6 +51,8 @@ class LockingTransactions(MappedTransactions):
     _FORMAT = LOCKING_FORMAT
     _is_locking = False
     _scopes: Scopes
+    _row_locks: RowLocks
+    _plan: Plan
 
     @cached_property
     def _lock_habits(self) -> dict[str, Habits]:
@@ -74,12 +77,26 @@ class LockingTransactions(MappedTransactions):
             if (column := translator.selected_by) is not None:
                 yield translator.table, column
 
+    def _prepare(self) -> None:
+        super()._prepare()
+        self._row_locks = RowLocks(variable.table for variable in self._variables.values())
+
     def _follow(self, identity: Identity, text: str) -> None:
         super()._follow(identity, text)
         self._scopes = Scopes(self._dialect.own_schema(), self._own, identity)
         vars(self).pop("_lock_habits", None)  # which name the earlier scopes and tables
 
     def _transact(self, calls: Sequence[QueuedCall], again: bool) -> SeenDraft[Answers]:
+        self._plan = Plan()
+        while True:
+            try:
+                return self._attempt(calls, again)
+            except Busy as error:
+                if self._plan.restarts > MOST_RESTARTS:
+                    raise Locked(str(error)) from None
+                self._database.rollback()
+
+    def _attempt(self, calls: Sequence[QueuedCall], again: bool) -> SeenDraft[Answers]:
         self._is_locking = not self._takes_turns
         try:
             return super()._transact(calls, again)
@@ -87,9 +104,10 @@ class LockingTransactions(MappedTransactions):
             self._is_locking = False
 
     def _begin(self, reads: Iterator[Read], own: Sequence[str], way: Way, **options: bool) -> Begun:
-        """Locking the service would wait for every open transaction of the application's."""
+        """Locking the service waits for every open transaction of the application's."""
         if self._is_locking:
-            return super()._begin(iter(()), own, Way.FREELY, **options)
+            way = Way.ALONE if self._plan.is_whole_service else Way.FREELY
+            return super()._begin(iter(()), own, way, **options)
         return super()._begin(reads, own, way, **options)
 
     def _opening(self, *, compared: bool) -> Statement:
@@ -97,8 +115,16 @@ class LockingTransactions(MappedTransactions):
 
     def _transaction(self) -> Transaction:
         if self._is_locking:
-            return LockingTransaction(self._database, self._variables)
+            return LockingTransaction(
+                self._database, self._variables, self._row_locks, self._advisory(), self._plan
+            )
         return super()._transaction()
+
+    def _advisory(self) -> AdvisoryLocks:
+        return AdvisoryLocks(self._own)
+
+    def _take(self, rows: LockingTransaction) -> None:
+        rows.take_quietly()
 
     def _effects(self, begun: Begun, calls: Sequence[QueuedCall], *, reserves: bool) -> Effects:
         """A node gives way to the application, and goes on with its other calls."""
@@ -109,33 +135,41 @@ class LockingTransactions(MappedTransactions):
             self._database.run([(_IMPATIENT, ())])
         try:
             return self._under_locks(begun, calls)
+        except Busy:
+            raise
         except Conflict:
             raise Locked("a row is locked by another transaction") from None
 
     def _under_locks(self, begun: Begun, calls: Sequence[QueuedCall]) -> Effects:
-        """A call must take effect at its `now`, so it runs again until it needs no further lock."""
-        rows = begun.rows
+        rows, plan = begun.rows, self._plan
         assert isinstance(rows, LockingTransaction)
         rows.scopes = self._scopes
-        habits = self._lock_habits
+        is_timed = not self._timed.isdisjoint(call.operation for call in calls)
+        plan.add([Need(self._scopes.clock, ())] if is_timed else ())
         for call in calls:
-            if not habits[call.operation].calls:
-                rehearsal = LockingTransaction(self._database, self._variables, rehearses=True)
-                rehearsal.scopes = self._scopes
-                with suppress(Violation):  # its rows need not be those of one moment
-                    super()._effects(begun._replace(rows=rehearsal), [call], reserves=False)
-        rows.take([need for call in calls for need in habits[call.operation].needs(call.arguments)])
-        if self._timed.isdisjoint(call.operation for call in calls):
+            plan.add(self._lock_habits[call.operation].needs(call.arguments))
+        try:
+            self._take(rows)
+            if is_timed:
+                return self._at_one_time(begun, rows, calls)
             return super()._effects(begun, calls, reserves=False)
-        rows.lock([Lock(self._scopes.clock, (), is_exclusive=True)])
+        except Busy:
+            plan.add(rows.needs)
+            plan.restarts += 1
+            raise
+
+    def _at_one_time(
+        self, begun: Begun, rows: LockingTransaction, calls: Sequence[QueuedCall]
+    ) -> Effects:
+        """A call must take effect at its `now`, so it runs again until it needs no further lock."""
         while True:
-            waits = rows.waits
+            steps = rows.steps
             [found] = self._database.run([self._sql("rows", "", ["identity", "clock"])])
             own = {name: value for name, value, _ in found}
             effects = super()._effects(
                 begun._replace(own=own, clock=int(found[0][2])), calls, reserves=False
             )
-            if rows.waits == waits:
+            if rows.steps == steps:
                 return effects
 
     def _run(
@@ -156,18 +190,15 @@ class LockingTransactions(MappedTransactions):
     ) -> Ran:
         if not isinstance(rows, LockingTransaction):
             return super()._operate(code, searcher, rows, call, now)
-        rows.needs.clear()
-        try:
-            ran = super()._operate(code, searcher, rows, call, now)
-            rows.lock([lock for write in ran.writes for lock in self._locks_for(rows, write)])
-            return ran
-        finally:  # after a deadlock too
-            self._lock_habits[call.operation].learn(call.arguments, rows.needs)
-
-    def _locks_for(self, rows: LockingTransaction, write: Write) -> Iterator[Lock]:
-        variable = self._variables.get(write.variable)
-        if variable is None:
-            return rows.for_entry(self._stored[write.variable], write.keys)
+        earlier = len(rows.needs)
+        ran = super()._operate(code, searcher, rows, call, now)
         assert self._changes is not None
-        at = variable.table, variable.row_id(write.keys)
-        return rows.for_row(*at, self._changes.latest(*at))
+        mapped = {}
+        for write in ran.writes:
+            if variable := self._variables.get(write.variable):
+                at = variable.table, variable.row_id(write.keys)
+                mapped[at] = self._changes.latest(*at)
+        own = (one for one in ran.writes if one.variable not in self._variables)
+        rows.writing(mapped, [(self._stored[one.variable], one.keys) for one in own])
+        self._lock_habits[call.operation].learn(call.arguments, rows.needs[earlier:])
+        return ran

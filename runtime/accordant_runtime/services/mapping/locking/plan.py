@@ -1,0 +1,86 @@
+"""The locks that a call may wait for, and why calls neither deadlock nor restart for ever.
+
+An attempt first takes the locks of its plan, and waits for those. The order is the same for all:
+the service's own table, the advisory locks by rank (advisory.py), and the rows by table and key
+(row_locks.py). After that it only tries. If a lock is `Busy`, the call rolls back to its savepoint,
+which frees all that the attempt has locked. It adds what it has needed to the plan, and starts
+again. A node's calls share a plan, and roll their transaction back.
+
+No deadlock. A call that waits for a lock has only earlier ones, so whoever has that lock either
+waits for a later one, or for none. The order has no cycle, so some call can always go on. This
+assumes that its transaction has no locks from before the call, and that the writes do not wait. A
+write can wait for a constraint, as when two calls insert the same value into a unique column.
+
+A call ends. Each restart adds the busy lock to the plan, and no later attempt can find that one
+busy. While the rows stay the same, an operation needs the same finitely many locks. But other calls
+may keep changing what it needs. So after `RESTARTS` restarts the plan is the whole service: that
+waits for all other calls and keeps new ones out, so none of them has a lock any more. The call then
+waits for any row that other code has locked, and does not restart for that either.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterable
+from typing import Any, Final, NamedTuple, TypeAlias
+
+from accordant_runtime.services.mapping.layout import Guard, MappedTable, RowId
+from accordant_runtime.services.mapping.locking.locks import Scope
+from accordant_runtime.services.sql.tables import Keys
+from accordant_runtime.services.sql.transaction import Conflict
+
+RESTARTS: Final = 16
+
+MOST_RESTARTS: Final = RESTARTS + 4
+"""A call that has the whole service restarts only if other code has changed a row that the call has
+read without a lock. If that keeps happening, the call is refused."""
+
+Rank: TypeAlias = tuple[int, int]
+"""How many values an advisory lock is on, and its number."""
+
+
+class Busy(Conflict):
+    """Another transaction has a lock that was not planned."""
+
+    def __init__(self) -> None:
+        super().__init__("other code keeps changing the rows that it needs")
+
+
+class Need(NamedTuple):
+    """The row with some `values` as its key, the row that guards them, or their lock in a scope."""
+
+    subject: MappedTable | Guard | Scope
+    values: Keys
+    is_exclusive: bool = True
+
+
+class Plan:
+    """Advisory `locks`, each exclusive or not, the keys of `rows`, and the values of `guards`.
+
+    The last two are by the SQL name of a mapped table, so a plan outlasts a new start of the
+    service. It `has_met_entry` once a lock was busy because of an entry (advisory.py).
+    """
+
+    def __init__(self, needs: Iterable[Need] = ()) -> None:
+        self.locks: dict[Rank, bool] = {}
+        self.rows: dict[str, set[RowId]] = defaultdict(set)
+        self.guards: dict[str, set[Any]] = defaultdict(set)
+        self.restarts = 0
+        self.has_met_entry = False
+        self.add(needs)
+
+    @property
+    def is_whole_service(self) -> bool:
+        """Whether the next attempt keeps all other calls out."""
+        return self.restarts >= RESTARTS
+
+    def add(self, needs: Iterable[Need]) -> None:
+        """Add some needs. A lock that is needed in both modes is taken once, exclusively."""
+        for subject, values, is_exclusive in needs:
+            if isinstance(subject, Scope):
+                rank = len(values), subject.number(values)
+                self.locks[rank] = is_exclusive or self.locks.get(rank, False)
+            elif isinstance(subject, Guard):
+                self.guards[subject.guarded].update(values)
+            else:
+                self.rows[subject.stored.sql].add(values)
