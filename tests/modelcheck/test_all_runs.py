@@ -63,6 +63,15 @@ role Holder single never crashes:
         arm renew
 """
 
+LOG = """protocol Log
+request Add(flag: bool)
+request Check
+role Node single never crashes:
+    log: list bool
+    on request Add(flag): log += flag
+    on request Check: assert log != [FLAG, FLAG]
+"""
+
 
 def link(kind, claim):
     return LINK.replace("KIND", kind).replace("CLAIM", claim)
@@ -90,6 +99,8 @@ CASES = {
     "a duplicate": (link("", "got < 4"), (3, 1)),
     "a message overtakes": (link("at most once", "n > last"), (1, 0)),
     "a timer is due after a deadline": (LEASE, (2, 0)),
+    "a list of two false": (LOG.replace("FLAG", "false"), (2, 0)),
+    "a list of two true": (LOG.replace("FLAG", "true"), (2, 0)),
 }
 
 

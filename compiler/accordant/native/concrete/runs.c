@@ -28,6 +28,10 @@ static struct {
 
 /* --- fingerprints --- */
 
+/* Begins the hash of a row. `mix` combines its arguments by xor, so after a small number itself, as in
+ * `mix(2, 0)` and `mix(3, 1)`, different rows would have the same hash. */
+static inline uint64_t salted(uint64_t number) { return mix(0x6a09e667f3bcc909u, number); }
+
 static uint64_t renamed(const V *renaming, int sort, V value) {
     const Sort *own = sort_of(sort);
     if (value == OTHER || (own->class != LIST && own->class != MAP))
@@ -35,7 +39,7 @@ static uint64_t renamed(const V *renaming, int sort, V value) {
     const Table *t = VALUE(value);
     uint64_t sum = 0;
     TIMES(i, t->count) {
-        uint64_t code = own->class == LIST ? i + 2 : 1;
+        uint64_t code = salted(own->class == LIST ? i : 0);
         TIMES(c, t->width)
             code = mix(code, renamed(renaming, own->columns.at[c].sort, t->rows[i * t->width + c]));
         sum += mix(code, 1), cx.work += t->width;
@@ -46,7 +50,7 @@ static uint64_t renamed(const V *renaming, int sort, V value) {
 /* A message's position only says where it stands on its link, which `messages_hash` counts. */
 static uint64_t row_code(const V *renaming, int s, const V *row) {
     const Symbol *symbol = spec->symbols.at + s;
-    uint64_t code = mix(s + 1, 1);
+    uint64_t code = salted(s);
     TIMES(c, symbol->sorts.count)
         if (c != symbol->position) code = mix(code, renamed(renaming, symbol->sorts.at[c], row[c]));
     return mix(code, 1);
