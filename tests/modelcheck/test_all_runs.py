@@ -72,6 +72,31 @@ role Node single never crashes:
     on request Check: assert log != [FLAG, FLAG]
 """
 
+BUSY = """protocol Busy
+request Go
+request Look
+message Job(n: int) fifo
+service Db:
+    done: bool
+    operation finish(): done := true
+    operation read(): bool = done
+role Boss single never crashes:
+    begun: bool
+    on request Go when not begun:
+        begun := true
+        send Job(1) to Worker
+    async on request Look:
+        if await Db.read():
+            send Job(2) to Worker
+            send Job(3) to Worker
+role Worker single never crashes:
+    last: int
+    async on Job(n):
+        assert n != 3 or last = 2
+        last := n
+        if n = 1: await Db.finish()
+"""
+
 
 def link(kind, claim):
     return LINK.replace("KIND", kind).replace("CLAIM", claim)
@@ -101,6 +126,7 @@ CASES = {
     "a timer is due after a deadline": (LEASE, (2, 0)),
     "a list of two false": (LOG.replace("FLAG", "false"), (2, 0)),
     "a list of two true": (LOG.replace("FLAG", "true"), (2, 0)),
+    "a busy task ignores a message": (BUSY, (1, 0)),
 }
 
 

@@ -61,9 +61,11 @@ def _symbols(action: Action) -> Iterator[Symbol]:
 
 
 def _only_begins(move: Move, own: Collection[Symbol]) -> bool:
-    """Whether a move needs a task that does not run, or does nothing."""
-    is_start = move.label is not None and move.label[0] in own and move.label[1] == "none"
-    return bool(move.action.skips) or is_start
+    """Whether a move needs a task that does not run.
+
+    One that ignores an event because the task runs does not: it uses up a message or a timer.
+    """
+    return move.label is not None and move.label[0] in own and move.label[1] == "none"
 
 
 def _has_one_key(action: Action, task: Task, own: Collection[Symbol]) -> bool:
