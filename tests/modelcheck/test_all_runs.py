@@ -97,6 +97,25 @@ role Worker single never crashes:
         if n = 1: await Db.finish()
 """
 
+PICKS = """protocol Picks
+opaque Id
+ordered Ballot
+request Raise
+request Go
+role Node single never crashes:
+    seen: map bool to Ballot
+    last: option Id
+    on request Raise:
+        pick b in Ballot where b > seen[true]
+        seen[true] := b
+    on request Go:
+        let id = fresh Id
+        pick key in {false, true}
+        pick b in Ballot where b > seen[key]
+        last := some id
+        assert seen[key] = zero
+"""
+
 
 def link(kind, claim):
     return LINK.replace("KIND", kind).replace("CLAIM", claim)
@@ -127,6 +146,7 @@ CASES = {
     "a list of two false": (LOG.replace("FLAG", "false"), (2, 0)),
     "a list of two true": (LOG.replace("FLAG", "true"), (2, 0)),
     "a busy task ignores a message": (BUSY, (1, 0)),
+    "a pick depends on an earlier choice": (PICKS, (1, 0)),
 }
 
 

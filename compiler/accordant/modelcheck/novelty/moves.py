@@ -122,7 +122,7 @@ class Move:
         self.drawn = [*self._drawn(model, tested)]
         self.is_random = any(not tested.isdisjoint(variables) for variables, _ in self.drawn)
         self.places = {parameter: n for n, parameter in enumerate(action.parameters)}
-        self.least = [self.places[v] for v in _least(model, action) if v in self.places]
+        self.least = sorted({self.places[v] for v in _least(model, action) if v in self.places})
         self._guard_size = sum(
             size_of(test) for test in (action.guard, *action.definitions.values())
         )

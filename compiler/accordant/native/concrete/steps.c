@@ -234,14 +234,17 @@ static int solve(Point *p, int number, Code guard, V *values) {
     return cx.lists->count;
 }
 
-/* Whether one of some sorted solutions has the values that the generated code would take. */
+/* Whether one of some sorted solutions has the values that the generated code would take: no earlier
+ * one differs from it only in the `least` places. Their bounds may depend on any other choice. */
 static int is_least(const Move *move, const V *rows, const V *row) {
     int width = move->sorts.count, shared = width;
-    const V *first = row;
-    if (!move->least.count) return 1;
     EACH_OF(place, move->least) if (*place < shared) shared = *place;
-    while (first > rows && !compare(first - width, row, shared)) first -= width;
-    EACH_OF(place, move->least) if (row[*place] != first[*place]) return 0;
+    for (const V *other = row; other > rows && !compare(other -= width, row, shared);) {
+        int differences = 0;
+        TIMES(c, width) differences += other[c] != row[c];
+        EACH_OF(place, move->least) differences -= other[*place] != row[*place];
+        if (!differences) return 0;
+    }
     return 1;
 }
 
