@@ -3,7 +3,9 @@ reductions, and a report states the bounds."""
 
 import pytest
 from accordant.modelcheck.confirm import confirmed
+from accordant.modelcheck.explicit.exhaustive import ExploreOptions, Turn
 from accordant.modelcheck.instances.needs import claim_needs
+from accordant.modelcheck.instances.scope import Scope
 from accordant.modelcheck.novelty import all_runs
 from accordant.modelcheck.novelty.all_runs import AllRuns
 from accordant.modelcheck.novelty.private_steps import private_moves
@@ -155,6 +157,14 @@ def test_a_bug_lies_in_the_least_budget_that_has_it(text, last_safe, monkeypatch
     for runs, found in enumerated(model_of(text), monkeypatch):
         assert found is not None
         assert (runs.bound.requests, runs.bound.faults) == last_safe
+
+
+def test_the_runs_of_explore_check_the_invariants_too(monkeypatch):
+    monkeypatch.setattr(all_runs, "_LARGEST", 3)
+    monkeypatch.setattr(all_runs, "_SEARCHED", 0)
+    model = model_of(link("fifo", "n > 0") + "invariant few: Receiver.got < 2\n")
+    seen = Turn(0, Scope(()), 600, deep=1.2, all_runs=True).take(model, ExploreOptions())
+    assert (seen.found.name, seen.deep.runs.requests) == ("few", 1)
 
 
 def test_a_fifo_link_keeps_its_order(monkeypatch):

@@ -285,7 +285,7 @@ def _deep_turn(model: Model, options: ExploreOptions, turn: Turn, until: float |
         [name for name in needs if name not in lemmas] or [*needs],
         allowance(turn.deep),
     )
-    runs, found = AllRuns(search, names, options.sizes or {}, options.memory), None
+    runs, found = AllRuns(search, needs, options.sizes or {}, options.memory), None
     while found is None and deadline.remaining > 0:
         before = meter().done
         found = next(search.violations(names, min(_RUNS_TURN / 2, deadline.work_left)), None)
