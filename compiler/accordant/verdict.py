@@ -287,6 +287,7 @@ class RunBound(Struct, frozen=True):
     """No run with up to so many `requests` and `faults` violates a claim; see `novelty/all_runs`.
 
     `sizes`: the instance, in words. `amounts`: of integer inputs. `ticks`: in nanoseconds.
+    `without`: in words, what else the runs lack.
     """
 
     requests: int
@@ -295,6 +296,7 @@ class RunBound(Struct, frozen=True):
     amounts: tuple[int, ...]
     ticks: tuple[int, ...]
     states: int
+    without: tuple[str, ...]
 
 
 class DeepBound(Struct, frozen=True):

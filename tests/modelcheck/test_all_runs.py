@@ -2,6 +2,7 @@
 reductions, and a report states the bounds."""
 
 import pytest
+from accordant.describe.common import deep
 from accordant.modelcheck.confirm import confirmed
 from accordant.modelcheck.explicit.exhaustive import ExploreOptions, Turn
 from accordant.modelcheck.instances.needs import claim_needs
@@ -11,6 +12,8 @@ from accordant.modelcheck.novelty.all_runs import AllRuns
 from accordant.modelcheck.novelty.private_steps import private_moves
 from accordant.modelcheck.novelty.search import NoveltySearch
 from accordant.native.build import compiler
+from accordant.report.text.instances import runs_text
+from accordant.verdict import DeepBound
 
 from tests.command.running import ROOT, run
 from tests.compiling import compile_spec, model_of
@@ -165,6 +168,48 @@ def test_the_runs_of_explore_check_the_invariants_too(monkeypatch):
     model = model_of(link("fifo", "n > 0") + "invariant few: Receiver.got < 2\n")
     seen = Turn(0, Scope(()), 600, deep=1.2, all_runs=True).take(model, ExploreOptions())
     assert (seen.found.name, seen.deep.runs.requests) == ("few", 1)
+
+
+WIDE = """protocol Wide
+clocks drift 1 percent
+ordered Ballot
+setting lease: 1 to 9 default 5
+request Go(flags: list bool, numbers: set int)
+role Node single never crashes:
+    const base: int
+    ballot: Ballot
+    until: int
+    on request Go(flags, numbers) when now >= until and base in numbers and flags != []:
+        pick b in Ballot where b > ballot
+        ballot := b
+        until := now + lease
+safety positive: Node.until >= 0
+"""
+FLAGS = """protocol Flags
+request Go
+role Node never crashes:
+    const flags: (bool, bool, bool)
+    done: bool
+    on request Go: done := true
+safety some_differ: exists n: Node: not n.done or n.flags != (true, true, true)
+"""
+LEFT_OUT = {
+    "nothing": (link("fifo", "n > 0"), ""),
+    "too many constants": (FLAGS, "some values of constants"),
+    "all kinds": (
+        WIDE,
+        "some values of constants, other settings than the defaults, inputs with lists or maps of "
+        "several elements, some sets in inputs and messages, picks above the least value, other "
+        "amounts of time or clock offsets, clock drift",
+    ),
+}
+
+
+@pytest.mark.parametrize(("text", "words"), LEFT_OUT.values(), ids=LEFT_OUT)
+def test_the_line_says_what_the_runs_lack(text, words, monkeypatch):
+    (runs, _), _ = enumerated(model_of(text), monkeypatch, largest=1)
+    line = runs_text(deep(DeepBound((), 0, 0, runs=runs.bound)).runs)
+    assert line.partition("; not tried: ")[2] == words
 
 
 def test_a_fifo_link_keeps_its_order(monkeypatch):

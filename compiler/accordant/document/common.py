@@ -90,6 +90,7 @@ class AllRuns(Record, frozen=True):
     `requests` counts requests, timeouts and ticks together, and `faults` crashes, unknown outcomes,
     delayed calls, duplicates and forgeries. `sizes` describes the instance. Integer inputs had the
     values `amounts`. Time passed until a timer was due, or by one of the `ticks`, in nanoseconds.
+    `without` says what else the spec allows and the runs lack, such as other settings.
     """
 
     requests: int
@@ -98,6 +99,7 @@ class AllRuns(Record, frozen=True):
     amounts: list[int]
     ticks: list[int]
     states: int
+    without: list[str]
 
 
 class DeepSearch(Record, frozen=True):

@@ -19,24 +19,29 @@ budget does not count. No verdict rests on this: a claim that it does not violat
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from enum import IntEnum
 from itertools import permutations, product
 from math import factorial
 from typing import Final
 
 from accordant.deadline import OutOfTime, allowance, spend
-from accordant.finite.domains.collections import sorts_inside
+from accordant.finite.domains.collections import collection_sorts, computed_sorts, sorts_inside
+from accordant.finite.domains.rigid import constants
 from accordant.finite.structure import Structure
 from accordant.model.clocks import NANOSECONDS
 from accordant.model.layout import leaves
-from accordant.model.term import INT
+from accordant.model.term import INT, Sort
+from accordant.modelcheck.explicit.starts import SELECTED_TICKS
 from accordant.modelcheck.instances.enumeration import run_scope
+from accordant.modelcheck.instances.initial_states import are_all
 from accordant.modelcheck.instances.needs import claim_needs
+from accordant.modelcheck.instances.scenario_carriers import has_all_sets
+from accordant.modelcheck.instances.scope import Scope, carriers
 from accordant.modelcheck.novelty.executions import Found
 from accordant.modelcheck.novelty.instances import Instance, initial_states
 from accordant.modelcheck.novelty.library import TURN, Library, libraries
-from accordant.modelcheck.novelty.moves import Kind
+from accordant.modelcheck.novelty.moves import Kind, Move
 from accordant.modelcheck.novelty.search import NoveltySearch
 from accordant.native.build import NoCompiler
 from accordant.native.symmetry import symmetric_sorts
@@ -110,6 +115,7 @@ class AllRuns:
             library = new(0)
         instance, (amounts, pauses) = Instance(scope), _inputs(known)
         shown = scope if model.positions is None else scope.without(model.positions.name)
+        sizes, without = shown.describe(model), (*_left_out(library, scope, starts[0]),)
         slots, states, stored = _SLOTS, 0, [self._stored(library, instance, s) for s in starts]
         values = library.values(instance, starts[0])
         inputs = values.cells(amounts), values.cells(pauses)
@@ -135,7 +141,7 @@ class AllRuns:
                     return
                 states += library.c.states_seen()
             if states > len(stored) or before:
-                self.bound = RunBound(*budget, shown.describe(model), amounts, pauses, states)
+                self.bound = RunBound(*budget, sizes, amounts, pauses, states, without)
 
     def _stored(self, library: Library, instance: Instance, start: Structure) -> tuple[int, int]:
         """Return the ids of an initial state with clocks of one rate, and of its renamings."""
@@ -150,6 +156,34 @@ class AllRuns:
                 sizes[sort], total = size, more
         orders = ([*map(values.cells, permutations(range(sizes.get(sort, 0))))] for sort in sorts)
         return library.stored(instance, 0, start), values.store(len(sorts), [*product(*orders)])
+
+
+def _left_out(library: Library, scope: Scope, start: Structure) -> Iterator[str]:
+    """Yield in words what the spec allows within the sizes and amounts, and no run has."""
+    stepper, moves = library.described.stepper, library.described.moves
+    model, known = stepper.model, {**carriers(stepper.model, scope), **start.carriers}
+    free = (symbol for symbol in constants(model) if symbol.kind != "start")
+    is_unbounded = any(computed_sorts(model) & {*s.arguments, s.result} for s in free)
+    if is_unbounded or not are_all(model, known, dict(scope.parameters), deadline=allowance(1.0)):
+        yield "some values of constants"
+    if any(low < high for _, (low, high) in model.settings):
+        yield "other settings than the defaults"
+    if not collection_sorts(model).keys().isdisjoint(_drawn_sorts(moves)):
+        yield "inputs with lists or maps of several elements"
+    if not has_all_sets(model, known):
+        yield "some sets in inputs and messages"
+    picks = (one for move in moves for one in move.action.choices if one.kind == "pick")
+    if any(variable.sort in model.orders for one in picks for variable in one.variables):
+        yield "picks above the least value"
+    if stepper.clocks is not None:
+        yield SELECTED_TICKS
+        if len({*stepper.clocks.layout.rates}) > 1:
+            yield "clock drift"
+
+
+def _drawn_sorts(moves: Iterable[Move]) -> list[Sort]:
+    shapes = (shape for move in moves for _, shape in move.drawn)
+    return [sort for shape in shapes if not isinstance(shape, str) for sort in leaves(shape)]
 
 
 def _has_faults(library: Library) -> bool:
@@ -187,8 +221,6 @@ def _inputs(library: Library) -> tuple[tuple[int, ...], tuple[int, ...]]:
     others = (value for value, _ in sum(inputs, Counter[int]()).most_common())
     wanted = min(_MOST_AMOUNTS, max(_AMOUNTS, len(amounts)))
     chosen = [*dict.fromkeys((*amounts, *others, 1, 2))][:wanted]
-    shapes = (shape for move in described.moves for _, shape in move.drawn)
-    sorts = (sort for shape in shapes if not isinstance(shape, str) for sort in leaves(shape))
     pauses = (amount for amount, _ in ticks.most_common(_PAUSES))
-    has_amounts = INT in sorts_inside(stepper.model, *sorts)
+    has_amounts = INT in sorts_inside(stepper.model, *_drawn_sorts(described.moves))
     return tuple(sorted(chosen)) if has_amounts else (), tuple(sorted(pauses))

@@ -117,9 +117,11 @@ def runs_text(runs: AllRuns) -> str:
     if runs.amounts:
         given.append(f"the amounts {listed([*map(str, runs.amounts)])}")
     if runs.ticks:
-        given.append(f"ticks of {listed([f'{n / 1e6:g}' for n in runs.ticks])} ms")
+        given.append(f"ticks of {listed([str(n // 10**6) for n in runs.ticks])} ms")
     budget = f"{runs.requests} {events} and {plural(runs.faults, 'fault')}"
-    return f"no violation in any run with up to {budget}{', with ' * bool(given)}{'; '.join(given)}"
+    budget += f", with {'; '.join(given)}" if given else ""
+    budget += f"; not tried: {', '.join(runs.without)}" if runs.without else ""
+    return f"no violation in any run with up to {budget}"
 
 
 def only_checked(claims: Sequence[ModelChecked]) -> str:
