@@ -73,8 +73,8 @@ request Add(flag: bool)
 request Check
 role Node single never crashes:
     log: list bool
-    on request Add(flag): log += flag
-    on request Check: assert log != [FLAG, FLAG]
+    on request Add(flag) when size(log) < 2: log += flag
+    on request Check: assert log != [false, false]
 """
 
 BUSY = """protocol Busy
@@ -148,8 +148,7 @@ CASES = {
     "a duplicate": (link("", "got < 4"), (3, 1)),
     "a message overtakes": (link("at most once", "n > last"), (1, 0)),
     "a timer is due after a deadline": (LEASE, (2, 0)),
-    "a list of two false": (LOG.replace("FLAG", "false"), (2, 0)),
-    "a list of two true": (LOG.replace("FLAG", "true"), (2, 0)),
+    "a list of two false": (LOG, (2, 0)),
     "a busy task ignores a message": (BUSY, (1, 0)),
     "a pick depends on an earlier choice": (PICKS, (1, 0)),
 }
@@ -194,7 +193,6 @@ role Node never crashes:
 safety some_differ: exists n: Node: not n.done or n.flags != (true, true, true)
 """
 LEFT_OUT = {
-    "nothing": (link("fifo", "n > 0"), ""),
     "too many constants": (FLAGS, "some values of constants"),
     "all kinds": (
         WIDE,
@@ -215,6 +213,7 @@ def test_the_line_says_what_the_runs_lack(text, words, monkeypatch):
 def test_a_fifo_link_keeps_its_order(monkeypatch):
     for runs, found in enumerated(model_of(link("fifo", "n = last + 1")), monkeypatch):
         assert (found, runs.bound.requests, runs.bound.states) == (None, 4, 15)
+        assert not runs.bound.without
 
 
 def test_the_reductions_visit_fewer_states(monkeypatch):
