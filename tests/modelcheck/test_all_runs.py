@@ -11,6 +11,7 @@ from accordant.modelcheck.novelty import all_runs
 from accordant.modelcheck.novelty.all_runs import AllRuns
 from accordant.modelcheck.novelty.private_steps import private_moves
 from accordant.modelcheck.novelty.search import NoveltySearch
+from accordant.modelcheck.portfolio import Search
 from accordant.native.build import compiler
 from accordant.report.text.instances import runs_text
 from accordant.verdict import DeepBound
@@ -264,3 +265,10 @@ def test_an_unproved_claim_gets_its_line_and_does_not_pass(command):
     told = run(command, ROOT / "benchmarks/unproved/eventyay_fix.accord", "--timeout", "90")
     assert told.code == 3 or (command, told.code) == ("verify", 1)
     assert "no violation in any run with up to" in told.out
+
+
+def test_the_runs_for_one_claim_do_not_answer_for_another():
+    search = Search(model_of(f"{SHOP}{LIMIT}safety positive: Db.spent >= 0\n"))
+    search.novelty.violation("positive", 0.6)
+    assert search._all_runs(["limit", "positive"]).violation(10).name == "limit"
+    assert search._all_runs(["positive"]).names == {"positive"}

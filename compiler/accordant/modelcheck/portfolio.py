@@ -395,7 +395,7 @@ class Search:
         from accordant.modelcheck.novelty.all_runs import AllRuns
 
         wanted = {*(claim_needs(self.model) if names is None else names)}
-        if self.novelty.compiled is not None and not (self._runs and wanted <= self._runs.names):
+        if self.novelty.compiled is not None and not (self._runs and wanted == self._runs.names):
             self._runs = AllRuns(self.novelty, wanted, self.options.sizes)
         return self._runs
 
