@@ -268,7 +268,8 @@ def test_an_unproved_claim_gets_its_line_and_does_not_pass(command):
 
 
 def test_the_runs_for_one_claim_do_not_answer_for_another():
-    search = Search(model_of(f"{SHOP}{LIMIT}safety positive: Db.spent >= 0\n"))
-    search.novelty.violation("positive", 0.6)
-    assert search._all_runs(["limit", "positive"]).violation(10).name == "limit"
-    assert search._all_runs(["positive"]).names == {"positive"}
+    counter = "protocol P\nrequest Up\nrole N single:\n    n: int\n    on request Up: n += 1\n"
+    search = Search(model_of(f"{counter}safety low: N.n < 2\nsafety positive: N.n >= 0\n"))
+    search.novelty.violation("positive", 0.4)
+    assert search._all_runs(["low", "positive"]).violation(1).name == "low"
+    assert search._all_runs(["positive"]).violation(0.1) is None
