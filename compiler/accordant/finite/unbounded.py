@@ -12,15 +12,17 @@ equivalent among the further values if each choice leaves room on both sides for
 which doubles their number for each variable.
 
 An opaque type does not run out of values either. Its unused values are all alike, so a formula is
-evaluated once more, with a further one for each variable that can range over them. Further sets
-also have further opaque elements.
+evaluated once more, with as many further ones as variables over them are in scope at once.
+Further sets also have further opaque elements.
 """
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
-from functools import cached_property
+from functools import cached_property, reduce
 from itertools import product
+from operator import or_
 
 from accordant.finite.active_domain import ActiveDomain, empty_before_use
 from accordant.finite.domains.collections import computed_sorts
@@ -46,6 +48,7 @@ from accordant.model.term import (
     Symbol,
     Term,
     Var,
+    children,
     conjunction,
     conjuncts,
     implication,
@@ -110,9 +113,9 @@ def endless_opaque(model: Model) -> frozenset[Sort]:
 
 
 def open_opaque(model: Model, formula: Term) -> list[Sort]:
-    """Return the sort of each opaque variable for which a further value may make a formula false.
+    """Return the sort of each further opaque value that it may take to make a formula false.
 
-    The formula is in normal form.
+    The formula is in normal form. Variables share a value unless one is in the other's scope.
     """
     sorts = endless_opaque(model)
     quantifiers = [
@@ -126,8 +129,12 @@ def open_opaque(model: Model, formula: Term) -> list[Sort]:
     universal = (one for one in quantifiers if one.kind == "forall")
     if all(holds_when_unused(model, one.body, v) for one in universal for v in domain.open(one)):
         return []
-    variables = {variable for one in quantifiers for variable in domain.open(one)}
-    return sorted((variable.sort for variable in variables), key=str)
+
+    def nested(term: Term) -> Counter[Sort]:
+        own = domain.open(term) if isinstance(term, Quantified) else ()
+        return Counter(v.sort for v in own) + reduce(or_, map(nested, children(term)), Counter())
+
+    return sorted(nested(formula).elements(), key=str)
 
 
 class _Certain:
