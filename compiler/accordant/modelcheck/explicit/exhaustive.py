@@ -78,7 +78,7 @@ _ALONE_SECONDS = 20.0
 """The work of the probe of an only instance, and the time limit below which it has none."""
 
 _FEW_ACTIONS = 30
-_SHORTEST = 1.0
+_SHORTEST = 2.5
 """With so few actions, breadth-first search gets so much work to shorten a deep execution."""
 
 _UNREDUCED, _BEAM = 1.5, 1 << 11
