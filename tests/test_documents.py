@@ -124,6 +124,7 @@ CLAIMS = {
     "tests/replicated/test_documentation.py": {
         "docs/protocols/embedding.md#replicated-classes": "python=2"
     },
+    "tests/services/test_adapter_tables.py": {"docs/backend/keep-your-code.md": "console python"},
     "tests/services/test_check_adapter.py": {"docs/backend/adapters.md": "python=2"},
 }
 """For each test file: the pages or sections that it reads, and the kinds of block that it tests.

@@ -332,7 +332,7 @@ def test_a_withheld_reply_reaches_the_adapters_timeout(provider):
 def test_a_pass_says_what_was_not_tried(provider):
     last = payments(f"{HOME}.payments_http:Right").text.splitlines()[-1]
     assert f"faults and held calls (add --relay {provider.removeprefix('http://')})" in last
-    assert "comparing the state (add the method read_state)" in last
+    assert "comparing the state (add read_state, as a method or a Tables)" in last
     assert "separate processes" not in last
     last = payments(payments_http.Right, relay=provider).text.splitlines()[-1]
     assert f"separate processes (name the factory by its URL, {HOME}.payments_http:Right)" in last

@@ -16,10 +16,10 @@ _REASONS: Final = {
     "service was empty, the adapter is wrong: it may have lost a write. Otherwise empty the "
     "service, and run this again",
     "leftovers": "no order was found, but the check had begun again after its first calls failed, "
-    "and those may have left data. Empty the service, and give the adapter the method "
-    "`read_state`, or avoid the failures with --relay or --processes 1",
+    "and those may have left data. Empty the service, or avoid the failures with --relay or "
+    "--processes 1",
     "silent": "no operation that the spec calls has a result, and no state or output was compared, "
-    "so even an adapter that does nothing would pass; give it the method `read_state`",
+    "so even an adapter that does nothing would pass",
     "unanswered": "most calls had an unknown outcome, or no call of some operation was answered",
     "unread": "the state or the outputs could not be read again, or not the same variables",
     "relay": "no call was seen to go to a system that --relay names; give the host and port to "
@@ -35,6 +35,14 @@ _REASONS: Final = {
     "clock": "an operation divides a time, or uses one as a key, an index or an element of a set, "
     "which this check cannot follow",
 }
+
+_WITHOUT_STATE: Final = ("start", "leftovers", "silent", "search", "time")
+"""The reasons that reading the state can remove. It also leaves the search fewer orders."""
+
+_READ_STATE: Final = (
+    ". Let the check read the whole state: give the adapter the method `read_state`, or for models "
+    "of Django or SQLAlchemy set `read_state = Tables(...)`"
+)
 
 
 def adapter_lines(run: AdapterCheck) -> Iterator[str]:
@@ -68,7 +76,8 @@ def adapter_lines(run: AdapterCheck) -> Iterator[str]:
 def _verdict(run: AdapterCheck) -> str:
     if run.reason is not None:
         missed = f". Not tried: {run.untried['faults']}" if "faults" in run.untried else ""
-        return printable(f"unknown: {_REASONS[run.reason]}{missed}")
+        advice = _READ_STATE if run.reason in _WITHOUT_STATE and not run.start_read else ""
+        return printable(f"unknown: {_REASONS[run.reason]}{advice}{missed}")
     if run.status != "violation":
         listed = "; ".join(run.untried.values())
         untried = f". Not tried, among other things: {listed}" if listed else ""

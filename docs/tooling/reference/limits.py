@@ -212,6 +212,11 @@ _SECTIONS = (
                 "accordant_runtime.wire.frames.DEFAULT_LIMIT",
                 in_bytes=True,
             ),
+            _Limit(
+                "advisory locks on keys and values in a transaction that calls operations; further "
+                "locks are [rows](runtime/operations.md#locks)",
+                "accordant_runtime.services.mapping.locking.advisory.LIMIT",
+            ),
             _Limit("values in a message", "accordant_runtime.wire.value_count.MOST_VALUES"),
             _Limit(
                 "values in a message whose type holds a list or map",

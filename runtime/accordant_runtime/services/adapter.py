@@ -97,7 +97,8 @@ async def read(reading: Reading, place: str) -> Role:
     if stored is None:
         raise ServiceError(
             f"{declaration.name}: its adapter has only operations, so its state cannot be read; "
-            f"give it a method `{READ}()` that returns the service's variables by name"
+            f"give it a method `{READ}()` that returns the service's variables by name, or set "
+            f"`{READ}` to a `Tables`"
         )
     if missing := [name for name in stored_variables(declaration) if name not in stored.variables]:
         raise ServiceError(
@@ -210,6 +211,7 @@ class Adapter:
         self._orm_threads = _Threads(declaration.name)  # all of the others may wait for these
         self._caller = caller
         self._rows = RowChecker(declaration, self._checked)
+        self._read_tables: Callable[[], Stored] | None = None
         self._methods: dict[str, Any] = {}
         for name, operation in declaration.operations.items():
             own = name + "_" * keyword.iskeyword(name)
@@ -263,10 +265,24 @@ class Adapter:
         method = getattr(self._adapter, READ, None)
         if method is None or READ in self._methods:
             return None
+        if isinstance(method, Tables):
+            return await self._stored_in(method)
         if not callable(method) or not _accepts(method, 0):
             name = self._declaration.name
-            raise ServiceError(f"{name}: its adapter's `{READ}` must take no arguments")
+            raise ServiceError(
+                f"{name}: its adapter's `{READ}` must take no arguments, or be a `Tables`"
+            )
         return self._rows.stored(await self._run(READ, method))
+
+    async def _stored_in(self, tables: Tables) -> Stored:
+        from accordant_runtime.services.mapping.adapter_state import TablesReader
+
+        if self._read_tables is None:
+            reader = TablesReader(self._declaration, tables)
+            self.resources.push_async_callback(self._threads.run, reader.close)
+            self._read_tables = reader.stored
+        stored: Stored = await self._threads.run(self._read_tables)
+        return stored
 
     async def state(self) -> State | None:
         """Read the whole state; None unless the adapter offers all variables."""

@@ -16,7 +16,7 @@ from accordant_runtime.services.identity import stored_variables
 from accordant_runtime.types import BoolShape, ListShape, MapShape, SetShape, Shape
 
 READ: Final = "read_state"
-"""The optional method of an adapter that returns the service's variables."""
+"""The optional method of an adapter that returns the service's variables. It may be a `Tables`."""
 
 Row: TypeAlias = tuple[Any, ...]
 Rows: TypeAlias = dict[Row, Any]

@@ -70,7 +70,10 @@ def _url(factory: object) -> str:
 def _of_state(check: Check, run: Run) -> Iterator[tuple[str, str]]:
     session = run.session
     if not session.variables:
-        yield "state", "comparing the state (add the method read_state)"
+        yield (
+            "state",
+            "comparing the state (add read_state, as a method or a Tables)",
+        )
     elif not is_start_read(run):
         missing = (name for name in check.declaration.variables if name not in session.variables)
         yield "state", f"comparing {_listed(missing)} (return it from read_state)"

@@ -119,7 +119,7 @@ async def read(reading: Reading, place: str | Tables) -> Role:
     """
     with refusing(reading.provisional.name):
         tables, library = resolved(place)
-        with _snapshot(reading, tables, library) as (snapshot, dialect):
+        with snapshot_of(reading, tables, library) as (snapshot, dialect):
             stored = reading.stored_identity(snapshot.select) if snapshot.is_used else None
             if stored is None:
                 variables = fit(reading.provisional, tables.variables, library, dialect, {})
@@ -335,9 +335,10 @@ def _models(tables: Tables, library: Library) -> dict[str, Model]:
 
 
 @contextmanager
-def _snapshot(
+def snapshot_of(
     reading: Reading, tables: Tables, library: Library
 ) -> Iterator[tuple[Snapshot, Dialect]]:
+    """Yield a transaction that only reads. Raises `Misfit` and `ServiceError`."""
     url = _url(tables, library)
     if scheme(url) == "sqlite":
         _require_file(url, reading.directory)

@@ -10,6 +10,7 @@ No deadlock. A call that waits for a lock has only earlier ones, so whoever has 
 waits for a later one, or for none. The order has no cycle, so some call can always go on. This
 assumes that its transaction has no locks from before the call, and that the writes do not wait. A
 write can wait for a constraint, as when two calls insert the same value into a unique column.
+The try of an entry waits for a few milliseconds, and then gives up by itself (advisory.py).
 
 A call ends. Each restart adds the busy lock to the plan, and no later attempt can find that one
 busy. While the rows stay the same, an operation needs the same finitely many locks. But other calls
