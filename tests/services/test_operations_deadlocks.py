@@ -11,6 +11,7 @@ from accordant_runtime import Rows, ServiceError, operations
 from accordant_runtime.services.mapping.locking import advisory
 from accordant_runtime.services.mapping.locking.habits import Habits
 
+from tests.servers.postgresql import wait_until
 from tests.services.mapped import bank
 from tests.services.mapped.crowd import engine_with, rows, together
 from tests.services.mapped.support import built, service_in, unchecked
@@ -68,10 +69,13 @@ service Store:
         booked += ref
         return true
 
+    public operation number(study: Study): int = size({t in trials where trials[t].study = study})
+
     public operation move(id: TrialId, study: Study):
         if id in trials: trials[id].study := study
 """
 
+WAITING = "SELECT 1 FROM pg_locks WHERE NOT granted"
 METADATA = sa.MetaData()
 
 
@@ -121,6 +125,19 @@ def test_calls_that_lock_their_row_and_then_its_group(engine, call):
     assert rows(engine, "SELECT count(*) FROM address WHERE is_default") == [(1,)]
 
 
+def test_a_call_frees_its_row_before_it_waits_for_an_earlier_one(engine):
+    addresses = [{"customer": 1, "is_default": is_it, "rank": 0} for is_it in (True, False)]
+    with engine.begin() as connection:
+        connection.execute(ADDRESS.insert(), addresses)
+    with ThreadPoolExecutor(1) as pool, engine.begin() as connection:
+        connection.exec_driver_sql("SELECT FROM address WHERE id = 1 FOR UPDATE")
+        calling = pool.submit(store(engine, mapping()).make_default, 2)
+        wait_until(lambda: rows(engine, WAITING))
+        connection.exec_driver_sql("SELECT FROM address WHERE id = 2 FOR UPDATE NOWAIT")
+    calling.result()
+    assert rows(engine, "SELECT id FROM address WHERE is_default") == [(2,)]
+
+
 def test_calls_that_lock_their_missing_key_and_then_those_of_their_rivals(engine):
     tables = mapping()
     slots = [{"id": at, "room": at // 8 % 3, "start": 0, "stop": 1} for at in range(48)]
@@ -160,7 +177,6 @@ def test_calls_and_code_that_locks_the_guard_take_turns(engine):
 
 def interleavings(engine, first, second):
     """Let `second` begin before each statement of `first`, and yield after both have committed."""
-    waiting = "SELECT 1 FROM pg_locks WHERE NOT granted"
 
     def begin(other):
         with engine.begin() as connection:
@@ -173,7 +189,7 @@ def interleavings(engine, first, second):
             def pause(*_, at=at, statements=statements, begun=begun):
                 if next(statements) == at:
                     begun.append(pool.submit(begin, second))
-                    while not (wait(begun, 0.002).done or rows(engine, waiting)):
+                    while not (wait(begun, 0.002).done or rows(engine, WAITING)):
                         pass
 
             with engine.begin() as connection:
@@ -212,6 +228,14 @@ def test_a_key_that_was_missing_before_the_guard_is_read_again(engine, monkeypat
         assert rows(engine, NUMBERS) == [(0,)]
 
 
+def test_a_query_waits_for_the_guard_of_its_group(engine):
+    with ThreadPoolExecutor(1) as pool, engine.begin() as connection:
+        create_by_hand(connection, 1)
+        counting = pool.submit(store(engine, mapping("study")).number, 1)
+        wait_until(lambda: counting.done() or rows(engine, WAITING))
+    assert counting.result() == 1
+
+
 @pytest.mark.parametrize("locked", [1, 2], ids=["old", "new"])
 def test_a_row_that_moves_waits_for_the_guard_of_either_group(engine, locked):
     tables = mapping(TRIAL.c.study)
@@ -219,7 +243,8 @@ def test_a_row_that_moves_waits_for_the_guard_of_either_group(engine, locked):
     with ThreadPoolExecutor(1) as pool, engine.begin() as connection:
         connection.execute(STUDY.select().where(STUDY.c.id == locked).with_for_update(read=True))
         moving = pool.submit(store(engine, tables).move, 1, 2)
-        assert not wait([moving], 0.2).done
+        wait_until(lambda: moving.done() or rows(engine, WAITING))
+        assert not moving.done()
     moving.result()
 
 

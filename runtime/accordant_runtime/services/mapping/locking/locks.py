@@ -21,6 +21,7 @@ import json
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from enum import Enum
+from functools import lru_cache
 from hashlib import blake2b
 from typing import Final
 
@@ -46,8 +47,14 @@ class Scope:
 
     def number(self, values: Keys) -> int:
         """Return the number of a lock, which is the same in every process."""
-        name = f"accordant {self.name} {self.text(values)}".encode(errors="backslashreplace")
-        return int.from_bytes(blake2b(name, digest_size=8).digest(), signed=True)
+        return _number(self, values)
+
+
+@lru_cache(maxsize=256)
+def _number(scope: Scope, values: Keys) -> int:
+    """A call asks several times for each."""
+    name = f"accordant {scope.name} {scope.text(values)}".encode(errors="backslashreplace")
+    return int.from_bytes(blake2b(name, digest_size=8).digest(), signed=True)
 
 
 class Scopes:

@@ -8,11 +8,11 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from contextlib import suppress
-from typing import Any, Final, NamedTuple
+from typing import Any, Final, NamedTuple, TypeAlias
 
 from accordant_runtime.services.mapping import queries
 from accordant_runtime.services.mapping.columns import Column
-from accordant_runtime.services.mapping.dialect import quoted
+from accordant_runtime.services.mapping.dialect import Wire, quoted
 from accordant_runtime.services.mapping.layout import Guard, MappedTable, RowId
 from accordant_runtime.services.mapping.locking.plan import Plan
 from accordant_runtime.services.mapping.statements import Infix, Order, Term, call
@@ -20,6 +20,9 @@ from accordant_runtime.services.sql.transaction import Statement, Violation
 
 LOCKING: Final = " FOR NO KEY UPDATE"
 """Unlike FOR UPDATE, this lets other code insert rows that refer to the locked one."""
+
+Encoded: TypeAlias = Mapping[RowId, Sequence[Wire]]
+"""Keys, each with its form in a statement."""
 
 
 class Waiting(NamedTuple):
@@ -48,7 +51,7 @@ class RowLocks:
         found = []
         for name in self._order:
             table = self.tables.get(name)
-            keys = possible(table.key, plan.rows.get(name, ())) if table else []
+            keys = possible(table.key, plan.rows.get(name, ())) if table else {}
             guards = [one for one in self.guards.values() if one.table == name]
             values: list[str] = []
             conditions = [
@@ -65,7 +68,7 @@ class RowLocks:
                 query = f"SELECT 1 FROM {name} WHERE {' OR '.join(conditions)} ORDER BY {order}"
                 found.append(Waiting((query + LOCKING, values)))
             elif table and keys:
-                found.append(Waiting(lookups(table, keys, LOCKING), table, keys))
+                found.append(Waiting(_lookups(table, keys, LOCKING), table, keys))
         return found
 
     def guarding(self, guards: Mapping[str, Collection[Any]], clause: str) -> list[Statement]:
@@ -82,8 +85,12 @@ class RowLocks:
 
 def lookups(table: MappedTable, keys: Collection[RowId], clause: str = "") -> Statement:
     """Return the query for the rows with some keys, which ends in a clause. Raises `Violation`."""
+    return _lookups(table, {key: _encoded(table.key, key) for key in keys}, clause)
+
+
+def _lookups(table: MappedTable, keys: Encoded, clause: str) -> Statement:
     if len(keys) == 1:
-        text, values = queries.lookup(table, *keys)
+        text, values = table.lookup.bound(*keys.values())
     else:
         where = queries.Where(table)
         columns = [*map(where.column, table.key)]
@@ -93,28 +100,28 @@ def lookups(table: MappedTable, keys: Collection[RowId], clause: str = "") -> St
     return text + clause, values
 
 
-def possible(columns: Sequence[Column], keys: Iterable[RowId]) -> list[RowId]:
+def possible(columns: Sequence[Column], keys: Iterable[RowId]) -> Encoded:
     """Return the keys that some columns can hold. Another counts only if an operation uses it."""
-    found = []
+    found = {}
     for key in keys:
         with suppress(Violation):
-            for column, value in zip(columns, key, strict=True):
-                column.encode_to_find(value)
-            found.append(key)
+            found[key] = _encoded(columns, key)
     return found
 
 
-def _referred_to(guard: Guard, keys: Collection[RowId], values: list[str]) -> str:
+def _encoded(columns: Sequence[Column], key: RowId) -> Sequence[Wire]:
+    return [column.encode_to_find(value) for column, value in zip(columns, key, strict=True)]
+
+
+def _referred_to(guard: Guard, keys: Encoded, values: list[str]) -> str:
     return " ".join((quoted(guard.referenced), *_among([guard.column], keys, values)))
 
 
-def _among(
-    columns: Sequence[Column], keys: Collection[RowId], values: list[Any]
-) -> tuple[str, str]:
+def _among(columns: Sequence[Column], keys: Encoded, values: list[Any]) -> tuple[str, str]:
     """Return the operator and operand of a test for some keys, and add its `values`."""
     arrays = []
-    for column, parts in zip(columns, zip(*keys, strict=True), strict=True):
-        values.append(array([*map(column.encode_to_find, parts)]))
+    for column, parts in zip(columns, zip(*keys.values(), strict=True), strict=True):
+        values.append(array(parts))
         arrays.append(f"${len(values)}::{column.stored.cast}[]")
     if len(arrays) == 1:
         return "=", f"ANY ({arrays[0]})"
