@@ -6,7 +6,8 @@ such tuples for so many variables. Here `R(key, c1, …, cn)` becomes `has(key) 
 …`. The equations then eliminate the columns from quantifiers and sums, which range over keys alone.
 
 The same helps where several columns are enums or Booleans. A quantifier over them is expanded into
-all their combinations, and the uniqueness of a row into the square of that number. The light
+all their combinations, and the uniqueness of a row into the square of that number. And it helps for
+an option in a record that a step sends, whose content would otherwise take an `exists`. The light
 encoding rewrites every table, since Z3 then finds the instances of quantifiers by E-matching.
 
 Why it is sound. Any values of `has` and the functions stand for one relation, and each formula has
@@ -14,7 +15,8 @@ the value there that it has for that relation. Eliminating `c` from `c = t and F
 a quantifier, and that of a sum, since only `t` gives a summand. An update `R(key, c) := F` is
 rewritten only if `F` is equivalent to `G and c1 = t1 and …`, where no column occurs in `G` or a
 `t`. Then `has(key) := G` and `f1(key) := t1` stand for the updated relation. So each execution of
-the model is one of the result. A relation with any other update is left as it is.
+the model is one of the result. A relation with any other update is left as it is. `_given_rows` and
+`_decided` replace an atom by its value only where it has that value.
 """
 
 from __future__ import annotations
@@ -28,7 +30,7 @@ from msgspec import structs
 
 from accordant.finite.domains.integers import lookup
 from accordant.finite.structure import Row, Structure, Value
-from accordant.model.formulas.forms import instantiate, members, quantified, rebuild
+from accordant.model.formulas.forms import instantiate, members, quantified, rebuild, replace
 from accordant.model.formulas.membership import mentioned
 from accordant.model.sorts import IntegerSort
 from accordant.model.system import Action, Content, Model, Property, Update
@@ -43,6 +45,7 @@ from accordant.model.term import (
     Iff,
     Implies,
     Ite,
+    Join,
     Not,
     Or,
     Quantified,
@@ -59,12 +62,17 @@ from accordant.model.term import (
     implication,
     ite,
     negation,
+    size_of,
     subterms,
     summation,
 )
 
 _MANY: Final = 8
 """From so many combinations of its finite columns, a table is rewritten."""
+
+_FEW_TESTS: Final = 3
+_MOST_ATOMS: Final = 7
+"""An update becomes a decision tree only if it has more tests, which have so many atoms at most."""
 
 
 class _Table(NamedTuple):
@@ -88,7 +96,7 @@ class Columns:
     def __init__(self, model: Model, *, every: bool = False) -> None:
         """With `every`, all relations of options are rewritten whose updates allow it."""
         options = (symbol for symbol in model.symbols if symbol.unique and symbol.mutable)
-        wanted = options if every else (*_summed(model), *_many_cases(model))
+        wanted = options if every else (*_summed(model), *_many_cases(model), *_sent(model))
         self.tables = {symbol: _table(symbol) for symbol in wanted}
         self._rewritten: dict[Term, Term] = {}
         updates = (*model.initial, *(one for action in model.actions for one in action.updates))
@@ -176,7 +184,7 @@ class Columns:
             return ()
         values, present = solved
         pairs = zip((table.has, *table.columns), (present, *values), strict=True)
-        return tuple(Update(symbol, keys, new) for symbol, new in pairs)
+        return tuple(Update(symbol, keys, _shortened(new)) for symbol, new in pairs)
 
     def term(self, term: Term) -> Term:
         """Return a term of the given model as one of the result."""
@@ -200,7 +208,46 @@ class Columns:
             return conjunction((Apply(table.has, keys), *equations))
         if isinstance(term, Quantified | Sum):
             return _without(new, _bound_columns(term, self.tables))
-        return new
+        return self._given_rows(new)
+
+    def _given_rows(self, formula: Term) -> Term:
+        """Drop the tests for rows that a formula assumes, which `rows[k] is some r` leaves."""
+        if not isinstance(formula, And | Implies):
+            return formula
+        premises = conjuncts(formula.left if isinstance(formula, Implies) else formula)
+        tests = {table.has for table in self.tables.values()}
+        known: dict[Term, Term] = {
+            one: TRUE for one in premises if isinstance(one, Apply) and one.symbol in tests
+        }
+        if not known:
+            return formula
+        given = conjunction(one if one in known else replace(one, known) for one in premises)
+        if isinstance(formula, Implies):
+            return implication(given, replace(formula.right, known))
+        return given
+
+
+def _shortened(value: Term) -> Term:
+    """Return the new value of a column as a decision tree, if that is shorter.
+
+    Each assignment to a field rewrites the whole row, so every column has a case for each of them.
+    """
+    tests = [one.condition for one in subterms(value) if isinstance(one, Ite)]
+    atoms = [*dict.fromkeys(atom for test in tests for atom in conjuncts(test))]
+    has_binder = any(isinstance(part, Quantified | Sum | Join) for part in subterms(value))
+    if len(tests) <= _FEW_TESTS or len(atoms) > _MOST_ATOMS or has_binder:
+        return value
+    return min(value, _decided(value, atoms), key=size_of)
+
+
+def _decided(value: Term, atoms: Sequence[Term]) -> Term:
+    if not atoms:
+        return value
+    first, *rest = atoms
+    if_true, if_false = (replace(value, {first: truth}) for truth in (TRUE, FALSE))
+    if if_true == if_false:
+        return _decided(if_true, rest)
+    return ite(first, _decided(if_true, rest), _decided(if_false, rest))
 
 
 def _table(relation: Symbol) -> _Table:
@@ -235,11 +282,22 @@ def _summed(model: Model) -> list[Symbol]:
 def _many_cases(model: Model) -> Iterator[Symbol]:
     """Yield the relations with several finite columns that have many combinations."""
     sizes = {BOOL: 2} | {sort: len(elements) for sort, elements in members(model).items()}
-    for symbol in model.symbols if model.sorts_of(IntegerSort) else ():
+    for symbol in model.symbols:
         if symbol.unique and symbol.mutable:
             finite = [sizes[sort] for sort in symbol.arguments[-symbol.unique :] if sort in sizes]
             if len(finite) > 1 and prod(finite) >= _MANY:
                 yield symbol
+
+
+def _sent(model: Model) -> Iterator[Symbol]:
+    """Yield the options whose content a step puts beside a tag, in a message or an output."""
+    for action in model.actions:
+        rows = (one.value for one in action.updates if one.symbol.is_history)
+        parts = (part for row in rows if action.contents for part in subterms(row))
+        tagged = {part.then for part in parts if isinstance(part, Ite) and part.sort != BOOL}
+        for content in action.contents:
+            if content.value is None and not tagged.isdisjoint(content.variables):
+                yield from (row.symbol for row in _rows(content.formula))
 
 
 def _bound_columns(binder: Quantified | Sum, tables: Collection[Symbol]) -> list[Var]:

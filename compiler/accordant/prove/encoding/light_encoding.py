@@ -10,15 +10,17 @@ longer than solving it, so this one leaves all the work to Z3. It is trusted lik
 - A set inside another value has an uninterpreted sort and a relation for membership. A test for
   membership in a computed set is spelled out: `x in a + {y}` becomes `x in a or x = y`. Such a set
   equals another one if both have the same members.
-- Lists, maps as values, sizes, sums and nonlinear terms are uninterpreted functions.
+- Lists, maps as values, sizes, sums and nonlinear terms are uninterpreted functions. Of a sum it is
+  only known that it is not positive or negative unless one of its summands is.
 
 Options are expected as `columns` writes them, though any model is encoded soundly.
 
 Why it is sound. Suppose that a step of the model violates an obligation. Give each uninterpreted
 sort and function its real meaning in the state before the step. A sum is then the function of its
-free variables that it is in that state. Every formula has the value that it has in the model, so
-the query is satisfiable. Hence `unsat` shows that there is no such step. SMT-LIB's arrays would not
-do for sets: a quantifier over them also ranges over infinite sets, which the model does not have.
+arguments that it is in that state, and its law holds. Every formula has the value that it has in
+the model, so the query is satisfiable. Hence `unsat` shows that there is no such step. SMT-LIB's
+arrays would not do for sets: a quantifier over them also ranges over infinite sets, which the model
+does not have.
 
 A name says all that is known of its bearer: a symbol's has its signature, and a macro's has a
 digest of its definition. Variables are numbered. So two equal texts are the same formula in any
@@ -33,7 +35,7 @@ from hashlib import sha256
 from typing import Any, Final, assert_never
 from urllib.parse import quote
 
-from accordant.model.formulas.forms import members
+from accordant.model.formulas.forms import members, rebuild
 from accordant.model.layout import leaves
 from accordant.model.sorts import MapSort
 from accordant.model.system import Action, Model, Update
@@ -64,10 +66,9 @@ from accordant.model.term import (
     Var,
     children,
     exists,
-    free_variables,
+    free_among,
     implication,
     is_nonlinear,
-    subterms,
 )
 
 _OPERATORS: Final = {"+": "+", "-": "-", "*": "*", "//": "div", "%": "mod"}
@@ -80,11 +81,13 @@ class Formula:
 
     Unless it `is_exact`, it has an uninterpreted function for something that has a meaning. A model
     of it then need not be a state. The macro for a set has another one for its `membership`.
+    The `laws` are true of its sums.
     """
 
     text: str
     reads: frozenset[Symbol]
     is_exact: bool
+    laws: frozenset[str] = frozenset()
     membership: Formula | None = None
 
 
@@ -95,13 +98,15 @@ class _Uses:
     updates: Mapping[Symbol, Formula]
     reads: set[Symbol] = field(default_factory=set)
     is_exact: bool = True
+    laws: set[str] = field(default_factory=set)
 
     def of(self, text: str) -> Formula:
-        return Formula(text, frozenset(self.reads), self.is_exact)
+        return Formula(text, frozenset(self.reads), self.is_exact, frozenset(self.laws))
 
     def add(self, part: Formula) -> str:
         self.reads |= part.reads
         self.is_exact &= part.is_exact
+        self.laws |= part.laws
         return part.text
 
 
@@ -238,8 +243,8 @@ class LightEncoding:
                 return call(head, *term.arguments)
             case Sum() | Join():
                 uses.is_exact = False
-                head, free = self._binder(term, uses)
-                return call(head, *free)
+                head, arguments = self._binder(term, uses)
+                return call(head, *arguments)
         assert_never(term)
 
     def _member(
@@ -303,19 +308,35 @@ class LightEncoding:
             self._symbols[symbol] = self._function(label, symbol.arguments, symbol.result)
         return self._symbols[symbol]
 
-    def _binder(self, term: Sum | Join, uses: _Uses) -> tuple[str, list[Var]]:
-        """Return a function for a sum or comprehension, and the variables to apply it to.
+    def _binder(self, term: Sum | Join, uses: _Uses) -> tuple[str, list[Term]]:
+        """Return a function for a sum or comprehension, and the terms to apply it to.
 
-        The function is named after the text of the body. So a sum before a step and the same sum
-        after it are one function only if the step updates nothing that the body reads.
+        These are the parts of the body that are the same for all summands, and the function is
+        named after the text of the rest. So a step keeps the function unless it writes the table.
         """
-        outer = free_variables(term)
-        free = [*dict.fromkeys(v for v in subterms(term.body) if isinstance(v, Var) and v in outer)]
-        variables = (*free, *term.variables)
-        bound, inner = self._bind(variables, {}, 0)
-        body = self._term(term.body, inner, len(variables), uses)
-        label = f"{'sum' if isinstance(term, Sum) else 'join'} {digest(bound, body)}"
-        return self._function(label, [variable.sort for variable in free], term.sort), free
+        arguments: dict[Var, Term] = {}
+
+        def shape(part: Term, bound: frozenset[Var]) -> Term:
+            if not isinstance(part, Truth | Number | Element) and not free_among(bound, part):
+                formal = Var(f"argument {len(arguments)}", part.sort)
+                arguments[formal] = part
+                return formal
+            if isinstance(part, Quantified | Sum | Join):
+                bound = bound.union(part.variables)
+            return rebuild(part, lambda child: shape(child, bound))
+
+        general = shape(term.body, frozenset(term.variables))
+        formals, outer = self._bind([*arguments], {}, 0)
+        bound, inner = self._bind(term.variables, outer, len(arguments))
+        body = self._term(general, inner, len(arguments) + len(term.variables), uses)
+        label = f"{'sum' if isinstance(term, Sum) else 'join'} {digest(formals, bound, body)}"
+        head = self._function(label, [formal.sort for formal in arguments], term.sort)
+        if isinstance(term, Sum):
+            total = _call(head, [*outer.values()])
+            signs = (f"(=> ({s} {total} 0) (exists ({bound}) ({s} {body} 0)))" for s in "<>")
+            law = _call("and", [*signs])
+            uses.laws.add(f"(forall ({formals}) (! {law} :pattern ({total})))" if formals else law)
+        return head, [*arguments.values()]
 
     def _bind(self, variables: Sequence[Var], names: _Names, depth: int) -> tuple[str, _Names]:
         """Return the text that binds some variables, and the names that are in scope there."""

@@ -60,6 +60,8 @@ class Attempt(NamedTuple):
     opened: bool = False
     """Whether they also have values at the Skolem constants inside disjunctions, and at all noticed
     terms. Values of counters then have successors."""
+    projected: bool = False
+    """Whether the hidden `exists` of `sent M(_)` become `projections`. Only for E-matching."""
     seed: int = 0
     horizon: int = HORIZON
     elements: int = ELEMENTS
@@ -161,6 +163,8 @@ def _first_order() -> Iterator[Attempt]:
         NORMAL, "all", "both ways", MEDIUM, total=True, opened=True, when="openable", movable=True
     )
 
+    yield from _projected()
+
     # Larger budgets.
     # Needed by tests/survey/paxos_register.accord:
     yield Attempt(NORMAL, "all", "model-based", WORK, seed=1, movable=True)
@@ -170,6 +174,14 @@ def _first_order() -> Iterator[Attempt]:
     yield Attempt(HIGH, "all", "model-based", WORK, seed=2, repeated=True)
     # Needed by tests/prove/fixes/paxos_pruning.accord:
     yield Attempt(HIGH, "all", "both ways", LARGE, total=True, seed=2, repeated=True)
+
+
+def _projected() -> Iterator[Attempt]:
+    """Yield the rows for invariants that conclude `sent M(_)`, or a `sent` without `from`."""
+    # Needed by tests/prove/spellings/cas_store.accord:
+    yield Attempt(NORMAL, "all", "both ways", MEDIUM, projected=True, movable=True)
+    # Needed by tests/prove/spellings/cas_store.accord:
+    yield Attempt(HIGH, "all", "both ways", 4 * LARGE, projected=True, repeated=True)
 
 
 def _integers() -> Iterator[Attempt]:
@@ -192,6 +204,7 @@ def _integers() -> Iterator[Attempt]:
     yield Attempt(NORMAL, "all", "forward", LARGE, seed=1, when="probe")
     # Needed by `INTEGER_PAXOS` in benchmarks/ablation/mutants.py:
     yield Attempt(HIGH, "all", "model-based", 2 * WORK, seed=1, when="no sums", repeated=True)
+    yield from _projected()
     yield from _larger_budgets()
     # Only with the most lemmas about sums does a state end the attempts at a false claim.
     # Needed by tests/prove/integers/ledger.accord:

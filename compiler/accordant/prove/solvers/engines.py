@@ -14,7 +14,7 @@ import time
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 from copy import copy
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import cached_property
 from typing import Any, Final, Literal, NamedTuple
 
@@ -37,6 +37,7 @@ from accordant.model.term import (
 )
 from accordant.prove.encoding.collection_encoding import Collections
 from accordant.prove.encoding.integer_order import IntegerOrder
+from accordant.prove.encoding.projections import Projections
 from accordant.prove.encoding.sum_lemmas import Depth, sum_lemmas
 from accordant.prove.encoding.sums import abstracted, with_witnesses
 from accordant.prove.encoding.translate import Translator, assume
@@ -173,6 +174,8 @@ class Engines:
                 self._own.clear()
         if attempt.engine == "direct":
             return self._directly(task, hypotheses, attempt, seconds)
+        if attempt.projected:
+            return self._projected(task, hypotheses, attempt, seconds)
         if self._counts is not None:
             self._counts.attempts += 1
         formulas = opened(task.formulas) if attempt.opened else task.formulas
@@ -192,6 +195,19 @@ class Engines:
             except OutOfTime:
                 return Outcome("unknown", why="timeout")
         return outcome._replace(core=outcome.core - self.collections.law_digests)
+
+    def _projected(
+        self, task: Task, hypotheses: Hypotheses, attempt: Attempt, seconds: float
+    ) -> Outcome:
+        """Make an attempt with `projections`. Its core has the digests of the given hypotheses."""
+        projections = Projections(hypotheses)
+        weaker = {projections.hypothesis(one): one.digest for one in hypotheses}
+        laws = [*projections.laws()]
+        task = replace(task, formulas=tuple(map(projections.formula, task.formulas)))
+        outcome = self.run(task, (*weaker, *laws), attempt._replace(projected=False), seconds)
+        given = {one.digest: digest for one, digest in weaker.items()}
+        used = outcome.core.difference(law.digest for law in laws)
+        return outcome._replace(core=frozenset(given.get(digest, digest) for digest in used))
 
     def _directly(
         self, task: Task, properties: Hypotheses, attempt: Attempt, seconds: float

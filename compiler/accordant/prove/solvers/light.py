@@ -452,7 +452,8 @@ class Light:
         assumed = [write(rewritten(formula), step.names) for formula in question.assumed]
         claim = write(rewritten(question.goal), step.names, step.updates)
         parts = (step.guard, *assumed, claim)
-        facts = (*(part.text for part in parts[:-1]), f"(not {claim.text})")
+        laws = sorted(frozenset[str]().union(*(part.laws for part in parts)))
+        facts = (*laws, *(part.text for part in parts[:-1]), f"(not {claim.text})")
         reads = frozenset[Symbol]().union(*(part.reads for part in parts))
         return _Query(facts, digest("light", *facts), reads, all(part.is_exact for part in parts))
 

@@ -19,6 +19,7 @@ from typing import Final, Literal, assert_never
 from accordant.deadline import Deadline
 from accordant.model.term import INT, Join, is_nonlinear, subterms
 from accordant.prove.encoding.light_encoding import digest
+from accordant.prove.encoding.projections import Projections
 from accordant.prove.encoding.sum_lemmas import Depth
 from accordant.prove.goals import Task
 from accordant.prove.hypotheses.parts import Parts
@@ -254,6 +255,8 @@ class Prover:
     def _applies(self, row: Attempt, task: Task, usable: Hypotheses, hinted: bool) -> bool:
         selector = self._selector
         if row.engine == "direct" and task.question is None:
+            return False
+        if row.projected and not Projections(usable):
             return False
         match row.when:
             case "":
