@@ -21,7 +21,7 @@ role Client single never crashes:
     a: int
     b: int
     async on request Read:
-        if a = 1 and b = 0: chosen := not chosen
+        if a = 2 and b = 5: chosen := not chosen
         a += 1
         b += 2
         let value = chosen

@@ -156,10 +156,15 @@ def _with_task(supply: Supply, task: TaskState, copy: Copy) -> Iterator[Candidat
         if free_variables(written) <= known
         and all(one.symbol in task.locals for one in applications([written]))
     ]
+    writers = (one.path for one in supply.copies if one.target == copy.target)
+    is_repeated = len({task.origin(path) for path in writers if task.instance(path)}) > 1
     for equation in (one for one in same if one != TRUE):
         used = free_variables(conjunction((equation, *given))).difference(who)
         premises = [*(row for row in contents if not used.isdisjoint(free_variables(row))), *given]
         read = (one.symbol for one in applications((*premises, equation)))
         scopes = [task.locals[symbol] for symbol in read if symbol in task.locals]
         labels = [label for label in task.labels if all(label in scope for scope in scopes)]
-        yield _guess(copy.target, (task.at(labels, who), *premises), equation)
+        # The task may make the same call elsewhere, with other arguments.
+        here = [label for label in labels if label == task.origin(copy.path)]
+        for some in (labels, here) if here and is_repeated else (labels,):
+            yield _guess(copy.target, (task.at(some, who), *premises), equation)

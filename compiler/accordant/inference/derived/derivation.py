@@ -5,7 +5,16 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 
 from accordant.deadline import Deadline
-from accordant.inference.derived import agreement, consumed, fresh, locks, places, rings, scopes
+from accordant.inference.derived import (
+    agreement,
+    consumed,
+    fresh,
+    locks,
+    pairs,
+    places,
+    rings,
+    scopes,
+)
 from accordant.inference.derived.candidate import Candidate, Kind
 from accordant.inference.derived.flow import Flow
 from accordant.inference.derived.late_calls import of_late_calls, of_outputs
@@ -28,7 +37,7 @@ def first_candidates(flow: Flow, sent: Iterable[Candidate]) -> list[Candidate]:
     carried = [*dict.fromkeys((*of_late_calls(flow, flow.model.properties), *sent))]
     late = of_late_calls(flow, absences)
     every = (*lemmas(flow), *absences, *carried, *late, *preconditions(flow, carried))
-    return [*dict.fromkeys((*every, *rings.lemmas(flow)))]
+    return [*dict.fromkeys((*every, *rings.lemmas(flow), *pairs.lemmas(flow)))]
 
 
 def further(flow: Flow, deadline: Deadline, loops: Sequence[Candidate] = ()) -> list[Candidate]:

@@ -14,31 +14,41 @@ from typing import TypeAlias
 
 from accordant.cache import Cache, key_of
 from accordant.deadline import Deadline
-from accordant.inference.derived.bounds import Bound, Orders, between
+from accordant.inference.derived.bounds import Bound, Gaps, Orders, between
 from accordant.inference.derived.holders import Holder, holders_of, tasks_of
 from accordant.inference.derived.literals import (
     applications,
     is_contradictory,
+    literals_of,
     matched,
     same_contents,
     solved,
     substituted,
 )
+from accordant.inference.derived.literals import cases as cases_of
 from accordant.inference.derived.paths import Path, paths_of
-from accordant.inference.derived.stability import Stability
+from accordant.inference.derived.stability import Move, Stability
 from accordant.inference.derived.stages import Stages
 from accordant.inference.derived.transfer import Creation, Facts, Transfer, made
 from accordant.model.clocks import rounded
 from accordant.model.formulas.forms import instantiate, rebuild
+from accordant.model.formulas.operations import contains
 from accordant.model.system import Model
 from accordant.model.term import (
     BOOL,
+    FALSE,
     TRUE,
     ZERO,
     Apply,
+    Number,
+    Operation,
+    Quantified,
     Symbol,
     Term,
     Var,
+    conjunction,
+    disjunction,
+    equal,
     free_variables,
 )
 
@@ -123,8 +133,9 @@ class Flow:
                 who = zip(task.who, task.instance(path) or (), strict=True)
                 values |= {column: term for column, term in who if isinstance(column, Var)}
             premise = [substituted(literal, values) for literal in holder.premise]
-            for own, rest in path.making([*renaming.values()], premise, kept=task is not None):
-                given = (*path.literals, *rest)
+            making = path.making([*renaming.values()], premise, kept=task is not None)
+            for own, rest in ((own, one) for own, whole in making for one in _by_element(whole)):
+                given = (*path.literals, *rest, *_rewritten_rows(holder, rest))
                 unknown = (*path.action.parameters[::-1], *renaming.values())
                 further, literals = solved(unknown, (*given, *same_contents(given)))
                 whole = {
@@ -148,7 +159,8 @@ class Flow:
 
     def _solve(self) -> None:
         transfer = Transfer(self.model, self.orders, self.stability)
-        self.facts, self.cases, self.always = {}, {}, {}
+        self.facts, self.cases = {}, {}
+        self.always = {one: Facts((), gaps) for one in self.holders if (gaps := self._least(one))}
         last: dict[int, tuple[list[Term], Facts]] = {}
         changes, before = Counter[Holder](), -1
         while before != changes.total():
@@ -186,8 +198,17 @@ class Flow:
                 for gap in dict.fromkeys((min(whole, 0), whole))
                 if self._holds_initially(Bound(*pair, gap))
             }
-            self.always[holder] = Facts((), gaps)
+            self.always[holder] = Facts((), gaps | self._least(holder))
         return True
+
+    def _least(self, holder: Holder) -> Gaps:
+        """Return that an integer which never falls is at least its initial value."""
+        if (subject := holder.subject) is None:
+            return {}
+        first = next(one.value for one in self.model.initial if one.symbol == subject.symbol)
+        moves = {*self.stability.moves.get(subject.symbol, {}).values()} - {Move(0)}
+        is_rising = moves == {Move.RISE}
+        return {(ZERO, subject): first.value} if is_rising and isinstance(first, Number) else {}
 
     def _holds_initially(self, bound: Bound) -> bool:
         """Whether a bound holds in the initial state, with the clocks at zero."""
@@ -268,6 +289,10 @@ class Flow:
                     yield from _completed(holder, values, premise, known, rows)
                 elif known.issuperset(premise):
                     yield holder, values
+                elif type(test := premise[0]) is Operation:  # an element of a field
+                    unknown = [one for one in holder.variables if one not in values]
+                    elements = (matched(test, one, unknown) for one in literals)
+                    yield from ((holder, values | one) for one in elements if one is not None)
 
     def _ending_with(self, literal: Term) -> Iterator[_Premise]:
         """Yield the premises of which a literal can be the last part."""
@@ -279,6 +304,38 @@ class Flow:
                     premise = [substituted(part, values) for part in holder.premise]
                     if premise[-1] == literal:
                         yield holder, values, premise
+
+
+def _by_element(literals: tuple[Term, ...]) -> Sequence[tuple[Term, ...]]:
+    """Return the cases in which a field's new set has an element: it had it, or has gained it."""
+
+    def spelled(term: Term) -> Term:
+        match term:
+            case Operation(operator="contains", arguments=(Operation() as whole, *element)):
+                if whole.operator == "+":
+                    return disjunction(spelled(contains(one, element)) for one in whole.arguments)
+                if whole.operator == "entry" and len(whole.arguments) == len(element):
+                    return conjunction(map(equal, element, whole.arguments))
+                return FALSE if whole.operator == "empty" else term
+            case _:
+                return term
+
+    plain = (*map(spelled, literals),)
+    if plain == literals:
+        return [literals]
+    others = [one for one in literals if one in plain]
+    tests = conjunction(one for one in plain if one not in literals)
+    return [(*others, *case) for case in cases_of(tests)]
+
+
+def _rewritten_rows(holder: Holder, literals: Sequence[Term]) -> Iterator[Term]:
+    """Yield the rows from which a loop makes a holder's, with names for the fields that it sets."""
+    for number, literal in enumerate(literals):
+        if isinstance(literal, Quantified) and literal.kind == "exists":
+            names = {old: Var(f"old {number} {old.name}", old.sort) for old in literal.variables}
+            opened = [*literals_of(substituted(literal.body, {**names}))]
+            if any(isinstance(row, Apply) and row.symbol == holder.row.symbol for row in opened):
+                yield from opened if holder.row.symbol.unique else ()
 
 
 def _written_values(creation: Creation) -> list[Term]:

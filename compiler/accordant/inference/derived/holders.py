@@ -11,7 +11,9 @@ from accordant.inference.derived.literals import applications, canonical, is_set
 from accordant.inference.derived.paths import Path, with_singles
 from accordant.inference.printing.tasks import waits_at
 from accordant.inference.shapes import argument_shapes, cases_of
-from accordant.model.layout import symbols_in
+from accordant.model.formulas.operations import contains
+from accordant.model.layout import leaves, symbols_in
+from accordant.model.sorts import MapSort
 from accordant.model.system import Crashed, Model, Task
 from accordant.model.term import (
     BOOL,
@@ -131,6 +133,8 @@ class Holder:
     subject: Apply | None = None
     is_joint: bool = False
     """Whether its premise names the contents of several locals, so that facts can relate them."""
+    is_phase: bool = False
+    """Whether it has those of its parent's records in which a flag or an enum has one value."""
 
     @cached_property
     def row(self) -> Apply:
@@ -140,7 +144,8 @@ class Holder:
     @property
     def is_case(self) -> bool:
         """Whether it is one case of the unions in its parent's row."""
-        return self.parent is not None and len(self.parent.premise) == len(self.premise)
+        parent = None if self.is_phase else self.parent
+        return parent is not None and len(parent.premise) == len(self.premise)
 
     @cached_property
     def variables(self) -> tuple[Var, ...]:
@@ -153,6 +158,12 @@ class Holder:
         if self.task is not None:
             return self.task.who[0]
         return self.row.arguments[0] if self.row.symbol.holder else None
+
+    def is_its_entry(self, applied: Apply) -> bool:
+        """Whether an atom is about the row of a table that it is, and so says nothing new."""
+        keys = len(applied.arguments) - applied.symbol.unique
+        is_table = self.task is None and applied.symbol == self.row.symbol and applied.symbol.unique
+        return bool(is_table) and applied.arguments[:keys] == self.row.arguments[:keys]
 
     def owns(self, applied: Apply) -> bool:
         """Whether a value is part of the holder, so that it does not change while that lasts."""
@@ -205,7 +216,8 @@ def holders_of(model: Model, tasks: Mapping[TaskState, Collection[Path]]) -> Ite
         initial = substituted(update.value, dict(zip(update.formals, row.arguments, strict=True)))
         if symbol.result == BOOL:
             if initial == FALSE:
-                yield from _with_cases(rows, Holder(name, (row,)))
+                whole = Holder(name, (row,))
+                yield from (*_with_cases(rows, whole), *_in_records(model, rows, whole))
         elif symbol.result in model.enums:
             members = (Element(member, symbol.result) for member in model.enums[symbol.result])
             yield from (Holder(name, (Equal(row, one),)) for one in members if one != initial)
@@ -273,6 +285,28 @@ def _joint(
 
 def _child(parent: Holder, premise: tuple[Term, ...]) -> Holder:
     return Holder(parent.name, premise, parent, parent.task, parent.label, parent.answered)
+
+
+def _in_records(model: Model, rows: Rows, table: Holder) -> Iterator[Holder]:
+    """Yield the holders that the fields of a role's records would be as variables, if it sends.
+
+    There is one for each value of a flag or an enum, and one for the elements of a set.
+    """
+    row = table.row
+    senders = {history.sender.name for one in model.messages for history in one.histories}
+    if not row.symbol.unique or row.symbol.holder not in senders:
+        return
+    cases = rows.cases(row)
+    sets = {one.sort: leaves(one.key) for one in model.sorts_of(MapSort) if one.value is None}
+    for column in row.arguments[-row.symbol.unique :]:
+        if not isinstance(column, Var) or not all(column in case for case in cases):
+            continue  # it is a tag, or belongs to one
+        members = (Element(name, column.sort) for name in model.enums.get(column.sort, ()))
+        for value in (FALSE, TRUE) if column.sort == BOOL else members:
+            yield Holder(table.name, (substituted(row, {column: value}),), table, is_phase=True)
+        if column.sort in sets:
+            element = contains(column, columns(model, sets[column.sort], "element"))
+            yield Holder(table.name, (element, row), table)
 
 
 def _with_cases(rows: Rows, holder: Holder) -> Iterator[Holder]:

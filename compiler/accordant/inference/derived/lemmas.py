@@ -11,7 +11,7 @@ from accordant.inference.derived.bounds import Bound, Gaps, closed
 from accordant.inference.derived.candidate import Candidate, Kind, rule
 from accordant.inference.derived.flow import Flow
 from accordant.inference.derived.holders import Holder, TaskState
-from accordant.inference.derived.literals import canonical, is_contradictory, matched, rank
+from accordant.inference.derived.literals import canonical, is_contradictory, is_instance, rank
 from accordant.inference.derived.transfer import Facts
 from accordant.model.formulas.forms import replace
 from accordant.model.term import (
@@ -19,7 +19,6 @@ from accordant.model.term import (
     TRUE,
     Apply,
     Equal,
-    Quantified,
     Term,
     children,
     conjunction,
@@ -81,7 +80,7 @@ def _of_mailbox(task: TaskState) -> Iterator[Candidate]:
 def _own(flow: Flow, holder: Holder) -> list[Term]:
     if holder not in flow.facts:
         known = [*_context(flow, holder, Facts((), {})), *holder.premise]
-        is_absent = any(_is_instance(row, negation(holder.premise[-1])) for row in known)
+        is_absent = any(is_instance(row, negation(holder.premise[-1])) for row in known)
         return [] if is_absent or is_contradictory(known) else [FALSE]
     facts = flow.facts[holder]
     return _essential(flow, facts, _context(flow, holder, facts))
@@ -125,7 +124,7 @@ def _essential(flow: Flow, facts: Facts, context: Sequence[Term]) -> list[Term]:
         plainer = canonical(replace(literal, names))
         if plainer != literal and (plainer == TRUE or plainer in every):
             return True
-        return any(_is_instance(other, literal) for other in every if other != literal)
+        return any(is_instance(other, literal) for other in every if other != literal)
 
     literals = [one for one in facts.literals if one not in context and not is_implied(one)]
     given = [bound for one in (*context, *facts.literals) for bound in flow.orders.bounds(one)]
@@ -141,14 +140,6 @@ def _representatives(literals: Iterable[Term]) -> dict[Term, Term]:
             if least not in subterms(other):
                 found[other] = min(least, found.get(other, least), key=rank)
     return found
-
-
-def _is_instance(row: Term, literal: Term) -> bool:
-    """Whether a literal says that there is some row, and the other one is such a row."""
-    if not isinstance(literal, Quantified) or literal.kind != "exists":
-        return False
-    body = row.body if isinstance(row, Quantified) and row.kind == "exists" else row
-    return matched(literal.body, body, literal.variables) is not None
 
 
 def _irredundant(gaps: Gaps, given: Sequence[Bound]) -> list[Bound]:

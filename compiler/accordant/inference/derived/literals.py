@@ -20,6 +20,7 @@ from accordant.model.term import (
     Implies,
     Ite,
     Not,
+    Operation,
     Or,
     Quantified,
     Term,
@@ -256,9 +257,21 @@ def matched(pattern: Term, term: Term, variables: Collection[Var]) -> dict[Var, 
                 return None
         elif type(one) is Apply and type(other) is Apply and one.symbol == other.symbol:
             pairs += zip(one.arguments, other.arguments, strict=True)
+        elif type(one) is Operation and type(other) is Operation and one.operator == "contains":
+            if other.operator != "contains" or len(one.arguments) != len(other.arguments):
+                return None
+            pairs += zip(one.arguments, other.arguments, strict=True)
         elif one != other:
             return None
     return values
+
+
+def is_instance(row: Term, literal: Term) -> bool:
+    """Whether a literal says that there is some row, and the other one is such a row."""
+    if not isinstance(literal, Quantified) or literal.kind != "exists":
+        return False
+    body = row.body if isinstance(row, Quantified) and row.kind == "exists" else row
+    return matched(literal.body, body, literal.variables) is not None
 
 
 def is_contradictory(literals: Collection[Term]) -> bool:

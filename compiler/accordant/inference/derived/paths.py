@@ -177,6 +177,18 @@ class Path:
         return {symbol: [*self._writes(symbol, True)] for symbol in self.updates}
 
     @cached_property
+    def recorded(self) -> list[tuple[Apply, tuple[Term, ...]]]:
+        """The rows of histories that `gains` splits by their columns, whole, with conditions."""
+        found: list[tuple[Apply, tuple[Term, ...]]] = []
+        for symbol, update in self.updates.items():
+            has_cases = symbol.is_history and any(one.literals for one in self.gains[symbol])
+            for added in update.value.operands if has_cases and type(update.value) is Or else ():
+                values, rest = solved(update.formals, literals_of(added))
+                if len(values) == len(update.formals):
+                    found.append((Apply(symbol, tuple(values[v] for v in update.formals)), rest))
+        return found
+
+    @cached_property
     def losses(self) -> dict[Symbol, list[Write]]:
         """The rows that it may remove from each relation."""
         return {s: [*self._writes(s, False)] for s in self.updates if s.result == BOOL}

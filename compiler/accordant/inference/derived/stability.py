@@ -111,7 +111,7 @@ class Stability:
             for symbol in path.updates:
                 self.moves.setdefault(symbol, {})[path] = self._move(path, symbol)
         self._exposed: dict[tuple[Holder | None, Term], list[Apply]] = {}
-        self._replaced: dict[tuple[Holder, Path], bool] = {}
+        self._replaced: dict[tuple[Holder, Path, object], bool] = {}
 
     def _move(self, path: Path, symbol: Symbol) -> Move:
         if symbol.kind == "clock":
@@ -176,13 +176,32 @@ class Stability:
             return False
         if not applied.symbol.holder or applied.arguments[0] != holder.node:
             return False
-        own = {holder.node: path.node} if isinstance(holder.node, Var) else {}
-        if (holder, path) not in self._replaced:
-            self._replaced[holder, path] = _replaces(path, holder, own)
-        if self._replaced[holder, path]:
+        return all(self._keeps(path, holder, fact, own) for own in _entries(path, holder, applied))
+
+    def _keeps(self, path: Path, holder: Holder, fact: Term, own: dict[Var, Term]) -> bool:
+        """The same for the holder that has some values for its variables."""
+        key = holder, path, (*own.items(),)
+        if key not in self._replaced:
+            self._replaced[key] = _replaces(path, holder, own)
+        if self._replaced[key]:
             return True
         fact = substituted(fact, own)
         return simplified(fact, path.table) == FALSE or path.after(fact) == TRUE
+
+
+def _entries(path: Path, holder: Holder, applied: Apply) -> Iterator[dict[Var, Term]]:
+    """Yield the values of a holder's variables for which a path writes an entry that it reads."""
+    own = {holder.node: path.node} if isinstance(holder.node, Var) else {}
+    if holder.task is not None:
+        yield own
+        return
+    keys = applied.arguments[: len(applied.arguments) - applied.symbol.unique]
+    for write in (*path.gains[applied.symbol], *path.losses.get(applied.symbol, ())):
+        yield own | {
+            key: value
+            for key, value in zip(keys[1:], write.row[1:], strict=False)
+            if isinstance(key, Var) and key in holder.variables and value not in write.open
+        }
 
 
 def _replaces(path: Path, holder: Holder, own: dict[Var, Term]) -> bool:

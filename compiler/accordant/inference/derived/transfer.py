@@ -16,10 +16,12 @@ from msgspec import structs
 
 from accordant.inference.derived.afterwards import afterwards
 from accordant.inference.derived.bounds import Bound, Gaps, Orders, closed, offset_of, signs
-from accordant.inference.derived.holders import Holder
+from accordant.inference.derived.holders import Holder, Rows, columns
 from accordant.inference.derived.literals import (
+    applications,
     canonical,
     is_bound,
+    is_instance,
     is_set,
     rank,
     simplified,
@@ -43,6 +45,7 @@ from accordant.model.term import (
     Ite,
     Join,
     Not,
+    Quantified,
     Sum,
     Symbol,
     Term,
@@ -87,16 +90,30 @@ class Facts:
 
     def meet(self, other: Facts) -> Facts:
         """Return what holds if either does."""
-        common = {*other.literals}
+        literals = (*self._implied_by(other), *other._implied_by(self))
         gaps = {
             pair: min(g, other.gaps[pair]) for pair, g in self.gaps.items() if pair in other.gaps
         }
-        return Facts(tuple(literal for literal in self.literals if literal in common), gaps)
+        return Facts(tuple(dict.fromkeys(literals)), gaps)
+
+    def _implied_by(self, other: Facts) -> Iterator[Term]:
+        """Yield the literals that the other has too, perhaps with values for a message's `_`."""
+        common = {*other.literals}
+        for literal in self.literals:
+            if literal in common or (
+                _is_recorded(literal) and any(is_instance(row, literal) for row in common)
+            ):
+                yield literal
 
     def formulas(self, orders: Orders) -> list[Term]:
         """Return all of them as formulas."""
         bounds = (Bound(low, high, gap) for (low, high), gap in self.gaps.items())
         return [*self.literals, *map(orders.formula, bounds)]
+
+
+def _is_recorded(literal: Term) -> bool:
+    row = literal.body if isinstance(literal, Quantified) else literal
+    return isinstance(row, Apply) and row.symbol.is_history
 
 
 def made(variable: Var) -> Var:
@@ -155,6 +172,8 @@ class Transfer:
 
     def __init__(self, model: Model, orders: Orders, stability: Stability) -> None:
         self._orders, self._stability = orders, stability
+        self._model = model
+        self._rows = Rows(model)
         self._symbols = {*model.symbols}
         self._lists = {declaration.sort for declaration in model.sorts_of(ListSort)}
         self._blanks = {declaration.blank for declaration in model.sorts}
@@ -169,7 +188,9 @@ class Transfer:
         literals = dict.fromkeys(
             canonical(fact)
             for literal in after
-            if not self._orders.is_comparison(literal) and not _is_larger(literal, _SIZE, _DEPTH)
+            if not self._orders.is_comparison(literal)
+            if (type(literal) is Apply and _is_recorded(literal))
+            or not _is_larger(literal, _SIZE, _DEPTH)
             for fact in self._restated(literal, naming)
         )
         literals |= dict.fromkeys(self._equations(naming))
@@ -178,6 +199,7 @@ class Transfer:
             for literal in literals
             if type(literal) is not Truth
             and literal not in holder.premise
+            and not any(map(holder.is_its_entry, applications([literal])))
             and not self._is_about_blank(literal)
             and self._stability.is_stable(literal, holder, literals)
         )
@@ -225,6 +247,9 @@ class Transfer:
                         yield Apply(symbol, row)
                     else:
                         yield equal(Apply(symbol, row[:-1]), row[-1])
+        for added, conditions in path.recorded:
+            if all(substituted(one, values) in known for one in conditions):
+                yield Apply(added.symbol, tuple(map(aged, added.arguments)))
         for symbol, writes in path.losses.items():
             for write in (write for write in writes if not write.literals):
                 yield negation(exists(write.open, Apply(symbol, tuple(map(aged, write.row)))))
@@ -257,6 +282,26 @@ class Transfer:
         hidden = frozenset(one for one in literal.arguments if not naming.names(one))
         if hidden and (literal.symbol.is_history or literal.arguments[0] not in hidden):
             yield from naming.variants(_for_some(literal, hidden))
+        if untagged := self._without_options(literal, hidden):
+            yield from naming.variants(untagged)
+
+    def _without_options(self, row: Apply, hidden: frozenset[Term]) -> Term | None:
+        """Return that there is a row of a history like this one, whatever its options are.
+
+        Their tags differ from path to path, so only this is common to all creations of a holder.
+        """
+        if not row.symbol.is_history:
+            return None
+        any_ = Apply(row.symbol, columns(self._model, row.symbol.arguments, "hidden"))
+        cases = self._rows.cases(any_)
+        if len(cases) == 1:
+            return None
+        arguments = tuple(
+            own if own not in hidden and all(case[n] == free for case in cases) else free
+            for n, (own, free) in enumerate(zip(row.arguments, any_.arguments, strict=True))
+        )
+        variables = (one for one in any_.arguments if isinstance(one, Var))
+        return canonical(exists(variables, Apply(row.symbol, arguments)))
 
     def _equations(self, naming: _Naming) -> Iterator[Term]:
         for names in map(naming.names, naming.classes):
