@@ -100,6 +100,13 @@ def test_a_file_has_invariants_and_facts() -> None:
     assert found["one"]["status"] != "proved"
 
 
+def test_a_file_may_have_definitions() -> None:
+    Path("lemmas").write_text("definition same(x: int, y: int):\n    x = y\nboth: same(1, 1)\n")
+    _, found = tried("--file", "lemmas", spec=PAIRS)
+    assert found["both"]["status"] == "proved"
+    assert "same" not in found
+
+
 @pytest.mark.parametrize(
     ("lemma", "code", "place"),
     [

@@ -328,7 +328,8 @@ def _lemma_options(commands: argparse._SubParsersAction[Parser]) -> None:
         default=[],
         type=Path,
         metavar="FILE",
-        help="also try the `invariant` and `fact` declarations in this file (repeatable)",
+        help="also try the `invariant`, `fact` and `definition` declarations in this file "
+        "(repeatable)",
     )
     parser.settings(settings.LemmaSettings)
     parser.flag("--json", "print the result as JSON")

@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import json
+import os
 import sys
 from argparse import Namespace
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from functools import partial
 from itertools import takewhile
 from typing import Any
@@ -26,6 +27,7 @@ class Output:
     def __init__(self, options: Namespace, command: str, page: PageFile, bar: Silent) -> None:
         self.results: list[Result] = []
         self.unfinished: Result | None = None
+        self._printed: Result | None = None
         self._json = getattr(options, "json", False)
         self._publisher = options.publisher
         self._command, self._page, self._bar = command, page, bar
@@ -36,6 +38,8 @@ class Output:
         if event.warning:
             colored = getattr(event.warning, "colored", event.warning)
             self._bar.write(colored if color(sys.stderr) else event.warning, sys.stderr)
+            if _share_a_file():  # the report starts again, so that the note is not inside it
+                self._printed = None
         elif event.result is None:
             self._bar(event.done, event.total, event.message, event.protocol)
             if event.provisional is not None:
@@ -47,12 +51,13 @@ class Output:
 
     def _show(self, result: Result) -> None:
         if not self._json:
-            before = "" if self.unfinished is None else self._text(self.unfinished)
+            before = "" if self._printed is None else self._text(self._printed)
             whole = self._text(result)
             printed = _shared_lines(before, whole)
             gap = self._command == "verify" and self.results and self.unfinished is None
             text = ("\n" if gap else "") + whole[printed:]
             self._bar.write(with_colours(text) if color(sys.stdout) else text)
+        self._printed = result if result.status == UNFINISHED else None
         if result.status == UNFINISHED:
             self.unfinished = result
             self._page.show(partial(part_of, result))
@@ -84,6 +89,14 @@ class Output:
         statuses = {result.status for result in self.results}
         worst = next(code for status, code in EXIT_CODES.items() if status in statuses)
         return worst or max(result.exit_code for result in self.results)
+
+
+def _share_a_file() -> bool:
+    """Whether both streams go to one file or pipe, as with `2>&1`."""
+    with suppress(OSError):  # a stream in memory has no descriptor
+        is_same = os.path.sameopenfile(sys.stdout.fileno(), sys.stderr.fileno())
+        return is_same and not sys.stdout.isatty()
+    return False
 
 
 def _shared_lines(before: str, text: str) -> int:

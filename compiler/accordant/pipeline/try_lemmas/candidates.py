@@ -11,6 +11,7 @@ from accordant.diagnostics import Code, Diagnostic, Severity, Source, Span, Spec
 from accordant.frontend import Compiled, compile_source
 
 _HEAD: Final = re.compile(r"(?:(invariant|fact)[ \t]+)?(\w+)[ \t]*:(?!=)")
+_DEFINITION: Final = re.compile(r"(definition)[ \t]+(\w+(?:[ \t]*\([^\n]*?\))?)[ \t]*:(?!=)")
 _DECLARATION: Final = re.compile(r"^[^\s#].*(?:\n(?:[ \t#].*)?$)*", re.MULTILINE)
 """A line without indentation, and the lines that continue it."""
 
@@ -25,6 +26,11 @@ class Candidate:
     formula: str
     head: Span
     keyword: str = "invariant"
+
+    @property
+    def is_claim(self) -> bool:
+        """Whether it gets a verdict. The `name` of a definition includes its parameters."""
+        return self.keyword != "definition"
 
 
 def of_argument(text: str, number: int) -> Candidate:
@@ -47,7 +53,7 @@ def of_file(source: Source) -> Iterator[Candidate]:
 
 
 def _declared(source: Source, line: int, text: str) -> Candidate | None:
-    if (head := _HEAD.match(text)) is None:
+    if (head := _DEFINITION.match(text) or _HEAD.match(text)) is None:
         return None
     span = Span(source, line, 1, line, head.end() + 1)
     return Candidate(head[2], text[head.end() :], span, head[1] or "invariant")
@@ -55,7 +61,7 @@ def _declared(source: Source, line: int, text: str) -> Candidate | None:
 
 def _no_declaration(source: Source, line: int) -> SpecError:
     span = Span(source, line, 1, line, len(source.line(line)) + 1)
-    advice = "write `invariant NAME: FORMULA` or `fact NAME: FORMULA`, and indent further lines"
+    advice = "write `invariant NAME: FORMULA`, a `fact` or a `definition`, and indent further lines"
     return SpecError((Diagnostic(Code.SYNTAX, "expected a lemma", span, advice),))
 
 

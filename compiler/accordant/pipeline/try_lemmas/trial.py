@@ -37,7 +37,8 @@ def try_lemmas(
     deadline, verdicts = Deadline(settings.timeout), dict[str, Tried]()
     # A false lemma is a hypothesis of the other steps, so they are tried again without it.
     while True:
-        whole, names = with_candidates(one, candidates), [lemma.name for lemma in candidates]
+        whole = with_candidates(one, candidates)
+        names = [lemma.name for lemma in candidates if lemma.is_claim]
         claims = [fact.name for fact in whole.model.facts]
         claims += (claim.name for claim in (*whole.model.properties, *assertions_of(whole.model)))
         chosen = VerifySettings(
@@ -52,9 +53,10 @@ def try_lemmas(
         report = report_on(whole, chosen, None, Observer(call.advance))
         document = verification(report, one.source.path)
         verdicts |= {name: tried(document, name, names) for name in names}
-        kept = [lemma for lemma in candidates if verdicts[lemma.name].status != "refuted"]
+        refuted = {name for name in names if verdicts[name].status == "refuted"}
+        kept = [lemma for lemma in candidates if lemma.name not in refuted]
         is_decided = all(claim.status in ("proved", "refuted") for claim in document.properties)
-        has_more = any((kept, with_claims and one.model.properties))
+        has_more = any((len(refuted) < len(names), with_claims and one.model.properties))
         if len(kept) == len(candidates) or is_decided or not has_more or deadline.remaining <= 0:
             return [*verdicts.values()], document
         candidates = kept
