@@ -697,6 +697,8 @@ class Inferred(Struct, frozen=True):
     terms: tuple[tuple[str, str], ...] = ()
     lasting: tuple[tuple[Term, ...], ...] = ()
     out_of_time: bool = False
+    excluding: str = ""
+    """A declaration that holds in all sampled states, and excludes the first failing step."""
 
     @property
     def is_late(self) -> bool:

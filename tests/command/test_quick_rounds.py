@@ -134,7 +134,7 @@ def test_failed_attempts_are_not_repeated_and_do_not_bind_a_full_run(verify, mon
         patch.setattr(Engines, "run", give_up)
         first = verify(text, skip="derived-lemmas")
         assert first.status == "unknown"
-        assert "the next run continues here" in first.text
+        assert "stopped_early" in {one["cause"] for one in first.data["failure"]["undecided"]}
         tasks = {key[0] for key in attempts}
         assert verify(text, skip="derived-lemmas").status == "unknown"
         assert {key[0] for key in attempts} > tasks

@@ -117,5 +117,5 @@ def test_the_report_names_the_open_part_and_where_an_assertion_goes(giving_up):
     assert failure_of(report, "lamps.accord").advice.startswith(
         "The proof of `lit` is undecided in Node.on_request_set (line 8). The solver gives up on "
         "the conjunct `n.c`, where `high` (line 9) is false and `low` (line 14) is true. At the "
-        "start of the branch of line 14, write `assert forall n: Node: n.a implies …`"
+        "start of the branch of line 14, write an `assert` with the reason why"
     )

@@ -17,6 +17,7 @@ from accordant.editor.verdicts import latest_verdicts, verdicts
 from accordant.frontend import compile_file
 from accordant.mcp_server.reach import reach
 from accordant.pipeline import verify as pipeline
+from accordant.pipeline.proof.claims import VerifyOptions, decide_claims
 from accordant.report import render
 from accordant.report.html.proof import next_step
 from accordant.report.text.failure import Block
@@ -27,6 +28,7 @@ from accordant.verdict import TIME_RAN_OUT, Cause, Refuted, Report, Unknown
 from msgspec.structs import replace
 
 from tests.command.running import ROOT, run
+from tests.compiling import compile_text
 
 DRIFT = """protocol Drift
 opaque Key
@@ -41,7 +43,7 @@ role Node single never crashes:
     on request Go:
         a += 1
         b += 2
-    on request Put(pair, key) when a = 1 and b = 0:
+    on request Put(pair, key) when a = 3 and b = 5:
         seen += pair
         rows[key] := some Row(0, 1)
 safety in_step: Node.a = 2 implies Node.b = 4
@@ -139,7 +141,7 @@ def test_an_undecided_claim_does_not_look_as_if_it_failed(drift: Drift) -> None:
     assert document.failure.undecided == [expected]
     text = render.text(document)
     assert re.search(r"(?m)^  open +in_step, positive\n  undecided +unseen$", text)
-    assert "unseen: Node.on_request_put" in text
+    assert "unseen in Node.on_request_put" in text
     assert "preserve unseen" not in text
     verdict = verdicts(schema.encode(document))["unseen"]
     assert verdict.title.startswith("undecided")
@@ -172,15 +174,27 @@ def test_the_steps_of_a_run_that_was_cut_short_are_provisional(drift: Drift, cau
     assert "provisional" in verdicts(schema.encode(document))["unseen"].link
 
 
-def test_fifty_undecided_obligations_are_all_named_in_a_few_lines() -> None:
+def test_fifty_undecided_obligations_take_one_sentence() -> None:
     obligations = [
         Undecided(f"claim{claim}", f"Node.on_step{step}", "out of time", "", "")
         for claim in range(10)
         for step in range(claim % 2, claim % 2 + 5)
     ]
     lines = [*undecided_lines(obligations, 80)]
-    assert len(lines) <= 10
-    assert all(one.claim in "".join(lines) and one.step in "".join(lines) for one in obligations)
+    assert len(lines) <= 3
+    assert "claim0 in Node.on_step0 (out of time); and 49 more obligations" in " ".join(lines)
+
+
+def test_a_round_with_many_open_claims_names_them_all_in_fifty_lines(tmp_path: Path) -> None:
+    numbers = range(10)
+    text = "protocol Many\nrequest Go\nrole Node single never crashes:\n"
+    text += "".join(f"    a{n}: bool\n    b{n}: bool\n" for n in numbers) + "    on request Go:\n"
+    text += "".join(f"        b{n} := a{n}\n" for n in numbers)
+    text += "".join(f"safety s{n}: not Node.b{n}\n" for n in numbers)
+    options = VerifyOptions(search=False, instances=False, vacuity=False)
+    shown = render.text(verification(decide_claims(compile_text(text).model, options), "a.accord"))
+    assert len(shown.splitlines()) <= 50
+    assert {*re.findall(r"does not preserve (\w+)", shown)} == {f"s{n}" for n in numbers}
 
 
 def test_an_outline_that_stands_at_a_step_is_to_be_strengthened() -> None:
@@ -214,7 +228,7 @@ def test_a_counterexample_has_no_internal_names(
     tmp_path: Path, claim: str, names: list[str]
 ) -> None:
     spec = tmp_path / "spec.accord"
-    spec.write_text(DRIFT.partition("safety")[0].replace(" when a = 1 and b = 0", "") + claim)
+    spec.write_text(DRIFT.partition("safety")[0].replace(" when a = 3 and b = 5", "") + claim)
     result = accordant.verify(spec, quick=True, jobs=1)
     assert [*result.data["properties"][0]["witness"]["instance"]] == names
     assert not INTERNAL.search(result.text)

@@ -1,10 +1,14 @@
-"""Simple numeric facts that a few random executions suggest. They are only guesses."""
+"""What a few random executions suggest, such as simple numeric facts. These are only guesses."""
 
 from __future__ import annotations
 
 from contextlib import suppress
+from functools import cached_property
 
 from accordant.deadline import OutOfTime, allowance
+from accordant.finite.domains.integers import has_integers
+from accordant.finite.steps.successors import machine
+from accordant.finite.structure import Structure
 from accordant.inference.numeric.candidate import PLAIN
 from accordant.inference.numeric.frames import Samples
 from accordant.inference.numeric.mining import Miner
@@ -12,7 +16,7 @@ from accordant.inference.numeric.templates import Templates
 from accordant.inference.sampling import sizes
 from accordant.inference.sampling.walks import Walks
 from accordant.model.system import Model
-from accordant.model.term import Term
+from accordant.model.term import Term, symbols_of
 
 _WALKS = 20
 """The number of executions."""
@@ -21,17 +25,36 @@ _WORK = 1.0
 """The most work for all of it."""
 
 
-def sampled_facts(model: Model, seed: int) -> tuple[Term, ...]:
-    """Return bounds and equations of a model with integers, the simplest first; none if slow."""
-    model = model.without_instances
-    if (scope := sizes.first(model)) is None:
+class Sampled:
+    """A few random executions of a model. There are none if they take too much work."""
+
+    def __init__(self, model: Model, seed: int) -> None:
+        self._model = model = model.without_instances
+        self._seed = seed
+        self._deadline = allowance(_WORK)
+        self._states: list[Structure] = []
+        if (scope := sizes.first(model)) is not None:
+            with suppress(OutOfTime):
+                walks = Walks(model, scope, self._templates.literals, seed)
+                self._states = walks.states(_WALKS, self._deadline.after_work(_WORK / 2))
+
+    @cached_property
+    def _templates(self) -> Templates:
+        return Templates(self._model)
+
+    def holds(self, formula: Term) -> bool:
+        """Whether there are states, and a closed formula is true in all of them."""
+        if not self._states or not symbols_of(formula).issubset(self._model.symbols):
+            return False
+        return all(map(machine(self._model).compile(formula), self._states))
+
+    @cached_property
+    def facts(self) -> tuple[Term, ...]:
+        """Bounds and equations of a model with integers, the simplest first; none if slow."""
+        if self._states and has_integers(self._model):
+            with suppress(OutOfTime):
+                miner = Miner(Samples(self._templates, self._states, self._seed), self._deadline)
+                miner.mine(PLAIN)
+                lemmas = sorted((one.lemma for one in miner.candidates), key=lambda one: one.price)
+                return tuple(lemma.formula for lemma in lemmas)
         return ()
-    deadline = allowance(_WORK)
-    with suppress(OutOfTime):
-        templates = Templates(model)
-        states = Walks(model, scope, templates.literals, seed).states(_WALKS, deadline)
-        miner = Miner(Samples(templates, states, seed), deadline)
-        miner.mine(PLAIN)
-        lemmas = sorted((one.lemma for one in miner.candidates), key=lambda lemma: lemma.price)
-        return tuple(lemma.formula for lemma in lemmas)
-    return ()

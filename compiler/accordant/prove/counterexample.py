@@ -534,12 +534,15 @@ class _Symbolic:
         first, layers = unrolling.first, [unrolling.layer(0)] if obligation.action else []
         unrolling.deadline = deadline
         with suppress(OutOfTime):
-            if layers:
-                wishes = [*self._initial_cells({*first.model.symbols})]
-                unrolling.circuit.prefer(kept, wishes, deadline)
-            round_clocks(unrolling, layers, kept, deadline)
+            circuit = unrolling.circuit
             arguments = [unknown for layer in layers for unknown in layer.unknowns()]
-            unrolling.circuit.shrink(kept, (*arguments, *first.unknowns), deadline)
+            if layers:
+                # A negative amount is mostly impossible, and distracts from the missing lemma.
+                signs = [circuit.at_most(circuit.number(0), one) for one in first.unknowns]
+                wishes = [*self._initial_cells({*first.model.symbols})]
+                circuit.prefer(kept, [circuit.conjunction(signs), *wishes], deadline)
+            round_clocks(unrolling, layers, kept, deadline)
+            circuit.shrink(kept, (*arguments, *first.unknowns), deadline)
         return first.solution(), layers[0].step() if layers else None
 
 

@@ -11,13 +11,9 @@ from accordant.describe import common
 from accordant.describe.counterexamples.calls import part_of, title
 from accordant.describe.counterexamples.variables import renamed_locals
 from accordant.describe.proofs.graph import Node, needed_by, proof_graph, results_of
+from accordant.describe.proofs.hidden_exists import hidden_exists
 from accordant.describe.proofs.late_effects import late_effects
-from accordant.describe.proofs.next_line import (
-    assert_to_write,
-    invariant_to_write,
-    named_for_task,
-    step_name,
-)
+from accordant.describe.proofs.next_line import assert_to_write, invariant_to_write, step_name
 from accordant.describe.proofs.open_claims import failing_steps, stated_name
 from accordant.describe.proofs.outline_advice import ADD, already_excluded, line_of, remedy
 from accordant.model.system import Action, Model
@@ -51,6 +47,11 @@ _FACT_FOUND = (
 _NEARLY = (
     "The proof would use the lemmas below. A short search did not refute them, but they may be "
     "false. Add those that you believe, to see the step in which each one fails."
+)
+
+_EXCLUDING = (
+    "This lemma held in all sampled states, and excludes the step. If you believe it, add "
+    "`{}` at the end of the spec."
 )
 
 _NOT_DECIDED = (Cause.SOLVER_GAVE_UP, Cause.INCOMPLETE_THEORY, Cause.MAY_FAIL)
@@ -121,9 +122,18 @@ def failure_of(report: Report, path: str) -> Failure | None:
         last, command, *options = _what_to_run(report, chosen, search)
         is_unsaid = _is_late(report, chosen) and last != _SEARCH_TOO
         unsearched = _unsearched(report, search) if is_unsaid else ""
-        advice = " ".join(filter(None, (first, *report.inferred.spellings, unsearched, last)))
+        spellings = (*report.inferred.spellings, _other_spelling(report, chosen))
+        advice = " ".join(filter(None, (first, *spellings, unsearched, last)))
     line = common.command(command, path, *options)
     return Failure(report, nodes, chosen, others, search, searched, advice, line)
+
+
+def _other_spelling(report: Report, chosen: ObligationResult | None) -> str:
+    """Quote a hidden `exists` if an obligation is undecided. One of its own claim comes first."""
+    if chosen is None or not has_cause(chosen.verdict, *_NOT_DECIDED, Cause.POSTPONED):
+        return ""
+    found = (one for one in hidden_exists(report.model) if one[0] not in report.inferred.names)
+    return min(found, key=lambda one: one[0] != chosen.obligation.name, default=("", ""))[1]
 
 
 def _is_late(report: Report, chosen: ObligationResult | None) -> bool:
@@ -247,9 +257,11 @@ def _what_to_write(
     claim = f"`{claim}`" if claim.isidentifier() else claim
     state = "fails" if isinstance(chosen.verdict, Refuted) else "is undecided"
     subject = f"The proof of {claim} {state} in {step_name(model, chosen.obligation.action)}."
+    if (lemma := report.inferred.excluding) and isinstance(chosen.verdict, Refuted):
+        return f"{subject} {_EXCLUDING.format(lemma)} {nearly}".rstrip()
     open_ = (chosen, *(result for one in nodes.values() for result in one.open))
     if not _is_late(report, chosen) and (advice := late_effects(report.model, open_)):
-        return f"{subject} {advice} Complete it, and add it to the spec."
+        return f"{subject} {advice}"
     if chosen.part is not None:
         advice = assert_to_write(model, chosen.obligation, chosen.part)
         return f"{subject} {advice} {nearly}".rstrip()
@@ -273,15 +285,14 @@ def _line_for(report: Report, chosen: ObligationResult, nodes: Mapping[str, Node
     if action is None:
         return "Correct the claim or the initial values."
     if not isinstance(chosen.verdict, Refuted):
-        form = invariant_to_write(model, obligation, None)
-        return f"Such a step usually lacks an invariant. {form}"
+        return f"Such a step usually lacks an invariant. {invariant_to_write(model, obligation)}"
     found = chosen.verdict.counterexample
     condition = "If the state before the step is unreachable,"
     advice = already_excluded(report, node.span, found) or remedy(report.model, node.span, action)
     if advice == ADD:
-        return f"{condition} exclude it. {invariant_to_write(model, obligation, found)}"
+        return f"{condition} exclude it. {invariant_to_write(model, obligation)}"
     later = _later_violation(report, node, nodes)
-    sentences = later, f"{condition} {advice}.", named_for_task(model, obligation), _OUTLINES
+    sentences = later, f"{condition} {advice}.", _OUTLINES
     return " ".join(filter(None, sentences))
 
 

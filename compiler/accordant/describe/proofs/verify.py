@@ -16,6 +16,7 @@ from accordant.describe.counterexamples.variables import written_instance
 from accordant.describe.proofs.causes import cause_of
 from accordant.describe.proofs.failure import Failure, failure_of, is_bookkeeping
 from accordant.describe.proofs.graph import Node, claim_text, proof_graph
+from accordant.describe.proofs.hidden_exists import hidden_exists
 from accordant.describe.proofs.liveness_proof import liveness_proof, proof_text
 from accordant.describe.proofs.open_claims import undecided
 from accordant.diagnostics import Diagnostic, Span
@@ -190,16 +191,19 @@ def excluded_by(model: Model, found: object) -> list[Exclusion]:
 def cycles(model: Model, only: Container[Key] | None = None) -> Iterator[str]:
     """Yield what takes some obligations out of the decidable fragment, as the lines of a list."""
     from accordant.prove.encoding.fragment import alternation_cycles
-    from accordant.prove.encoding.relational import relationalise
-    from accordant.prove.obligations import obligations
+    from accordant.prove.hypotheses.used_assumptions import work_of
 
     facts = [Axiom(f.name, f.formula, "fact", f.span) for f in model.facts if f.formula is not None]
-    work = obligations(model, relationalise(model), facts)
+    work = work_of(model, facts)
     goals = tuple(goal for goal in work.goals if only is None or goal.obligation.key in only)
+    hidden = dict.fromkeys(hidden_exists(model))
     for cycle in alternation_cycles(replace(work, goals=goals)):
         for position, edge in enumerate(cycle):
             where = "" if edge.span is None else f" ({edge.span})"
             yield f"  {'-' if position == 0 else ' '} {edge}{where}"
+            for words in [one for one in hidden if one[0] == edge.cause]:
+                del hidden[words]
+                yield f"      {words[1]}"
 
 
 def assumptions(model: Model) -> list[doc.Assumption]:

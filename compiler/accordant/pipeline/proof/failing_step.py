@@ -52,9 +52,9 @@ def with_likely_step(report: Report, options: VerifyOptions, progress: Progress)
     def improve() -> None:
         likely = [*report.inferred.likely]
         if not report.inferred.reason and has_integers(attempt.model):
-            from accordant.inference.sampled_facts import sampled_facts
+            from accordant.inference.sampled_facts import Sampled
 
-            facts = sampled_facts(attempt.model, options.seed)
+            facts = Sampled(attempt.model, options.seed).facts
             likely += (Property("invariant", "a sampled fact", formula) for formula in facts)
         symbols = {*attempt.model.symbols}
         usable = [lemma for lemma in likely if symbols.issuperset(symbols_of(lemma.formula))]

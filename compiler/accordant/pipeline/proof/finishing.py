@@ -47,6 +47,11 @@ def finished(
 
         with timed("choosing a failing step"):
             report = with_likely_step(report, options, progress)
+    if report.status == "not inductive":
+        from accordant.pipeline.proof.excluding_lemma import with_excluding_lemma
+
+        with timed("choosing a failing step"):
+            report = with_excluding_lemma(report, options.seed)
     if not options.only or report.rests_on:
         report = with_delays(report, one, options.cache)
     is_whole = selects_all(one.model, options.only)

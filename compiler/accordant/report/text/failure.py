@@ -23,8 +23,11 @@ HEIGHT: Final = 27
 
 CUT_SHORT: Final = "Provisional: time ran out in the search for lemmas that may exclude this step."
 
-_WITH_STATE: Final = 5
-"""So many further failing steps are shown with their states."""
+_MOST: Final = 46
+"""Lines at most with these. Title and verdict make that 50."""
+
+_NAMED: Final = 12
+"""Lines at most for the further failing steps whose states there is no room for."""
 
 _LEMMA_LINES: Final = 8
 """Lines at most for the proved lemmas."""
@@ -90,35 +93,47 @@ def failure_lines(
 
     With `hint`, it lists some proved lemmas, and names the options of `verify` that show the rest.
     """
-    lemmas = _lemma_lines(failure, width) if hint else []
-    parts: list[Block | str] = [*_status(report, failure), *lemmas]
     steps = report.failing_steps
-    if steps:
-        note = wrapped(CUT_SHORT, width) if failure.provisional else []
-        parts += ["", *note, *step_parts(report, steps[0], width)]
-    further = [*_other_steps(report, steps[1:], failure.provisional, width)]
-    if failure.undecided:
-        further += ["", *undecided_lines(failure.undecided, width)]
-    parts += [*further, "", *wrapped(f"Next: {failure.advice}", width), f"    {failure.command}"]
-    if hint:
-        parts += wrapped(_HINT, width)
-    return fitted(parts, width, HEIGHT + len(lemmas) + len(further))
+    failing = {claim_name(step.claim) for step in steps}
+    undecided = undecided_lines([o for o in failure.undecided if o.claim not in failing], width)
+    ending = ["", *wrapped(f"Next: {failure.advice}", width), f"    {failure.command}"]
+    ending = [*[""] * bool(undecided), *undecided, *ending, *wrapped(_HINT, width) * hint]
+
+    def summary(lemmas: Sequence[str], with_state: int) -> list[str]:
+        parts: list[Block | str] = [*_status(report, failure), *lemmas]
+        if steps:
+            note = wrapped(CUT_SHORT, width) if failure.provisional else []
+            parts += ["", *note, *step_parts(report, steps[0], width)]
+        further = [*_other_steps(report, steps[1:], with_state, failure.provisional, width)]
+        height = HEIGHT + len(lemmas) + len(further) + len(undecided) + bool(undecided)
+        return [*fitted([*parts, *further], width, min(height, _MOST) - len(ending)), *ending]
+
+    # Each open claim matters more than the lemmas, and its step more than its state.
+    lines = summary(_lemma_lines(failure, width) if hint else [], len(steps))
+    for with_state in reversed(range(len(steps) + 1)):
+        if len(lines) >= _MOST:
+            lines = summary([], with_state)
+    return lines
 
 
 def _other_steps(
-    report: Verification, steps: Sequence[FailingStep], provisional: bool, width: int
+    report: Verification,
+    steps: Sequence[FailingStep],
+    with_state: int,
+    provisional: bool,
+    width: int,
 ) -> Iterator[str]:
-    """Yield the failing steps of further claims, each in a few lines."""
-    for number, step in enumerate(steps):
+    """Yield the failing steps of further claims: the first ones in a few lines, the rest in one."""
+    for step in steps[:with_state]:
         heading = "Provisional, too: " if provisional else "Also, "
         yield from ("", *wrapped(f"{heading}{broken(step)}:", width))
-        heights = {"step": 2}
-        if number < _WITH_STATE:
-            heights |= {"before": 4, "state": 4, "after": 2}
+        heights = {"step": 2, "before": 4, "state": 4, "after": 2}
         for block in _state_blocks(report, step):
             if block.label in heights:
                 block.height = heights[block.label]
                 yield from block.lines(width)
+    if rest := [broken(step) for step in steps[with_state:]]:
+        yield from ("", *Block("also", rest, _NAMED, "").lines(width))
 
 
 def _lemma_lines(failure: Failure, width: int) -> list[str]:
