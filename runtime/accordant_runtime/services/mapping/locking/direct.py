@@ -98,7 +98,6 @@ class DirectCalls:
             except Busy as error:
                 failure: Failure = error
                 if plan.restarts <= MOST_RESTARTS:
-                    attempts[_Restart] = _ATTEMPTS  # the rollback may have undone a first start
                     continue
             except Failure as error:
                 failure = error
@@ -130,6 +129,9 @@ class DirectCalls:
             worker.place = key[:2]
         try:
             return worker.run(entered, operation, arguments, plan)
+        except Failure:
+            worker.forget_start()
+            raise
         finally:
             worker.borrowed.give_back()
             idle.append(worker)
@@ -168,6 +170,7 @@ class _Worker(LockingTransactions):
     """`instances` are those that this process has used. Its connections lead to one `place`."""
 
     place: Hashable
+    _has_stored_start = False
     _committed: restores.Committed
     _total: int
 
@@ -228,6 +231,11 @@ class _Worker(LockingTransactions):
                 raise Outdated(reason_of(error)) from None
             raise
 
+    def forget_start(self) -> None:
+        """Prepare for a rollback, which may undo what the latest start has stored."""
+        if self._has_stored_start:
+            self._identity = ""
+
     def _restart(self) -> None:
         """A start that changes nothing must not keep its lock until the caller commits."""
         run = self._database.run
@@ -240,7 +248,8 @@ class _Worker(LockingTransactions):
         if stored and (found := parse_identity(self._own, stored)).instance in self._instances:
             check_still_admitted(self._declaration, found)
         self._open_state()
-        if self._identity == stored and not self._is_new_tenant:
+        self._has_stored_start = self._identity != stored or self._is_new_tenant
+        if not self._has_stored_start:
             run([(f"ROLLBACK TO {_SAVEPOINT}", ())])
         run([(f"RELEASE {_SAVEPOINT}", ())])
         self._instances.add(str(self.instance))
