@@ -5,7 +5,7 @@ from pathlib import Path
 import accordant
 import pytest
 from accordant.modelcheck.novelty.search import NoveltySearch
-from accordant.pipeline.proof.stages import past_invariants, searches, selection
+from accordant.pipeline.proof.stages import past_invariants, selection
 
 from tests.command.running import run
 
@@ -84,8 +84,6 @@ def test_build_does_not_search_if_it_has_a_proof(
     path = spec(PINGS + "invariant loud: not sent Ping(false)\n" if proof == "written" else PINGS)
     if proof == "cached":
         accordant.build(path, jobs=1, cache="cache")
-    monkeypatch.setattr(searches, "_search", forbidden)
-    monkeypatch.setattr(searches, "_scenarios", forbidden)
     monkeypatch.setattr(NoveltySearch, "violations", forbidden)
     assert accordant.build(path, jobs=1, cache="cache").ok
 

@@ -15,7 +15,6 @@ from accordant.inference import find, patience
 from accordant.inference.first_try import first_try
 from accordant.inference.source import Options
 from accordant.options.settings import VerifySettings
-from accordant.options.stages import Stage
 from accordant.pipeline.proof.claims import VerifyOptions
 from accordant.pipeline.proof.finishing import infer_seconds
 from accordant.pipeline.proof.stages import (
@@ -23,10 +22,8 @@ from accordant.pipeline.proof.stages import (
     guesses,
     inference,
     last_run,
-    searches,
     selection,
 )
-from accordant.pipeline.proof.stages.of_spec import STAGES
 from accordant.prove.lemmas.declaration import Declaration
 
 from tests.inference.specimens import REGISTRATION
@@ -100,17 +97,15 @@ def test_a_shallow_bug_comes_before_any_lemma_and_its_fix_has_the_old_ones(verif
 @pytest.mark.usefixtures("without_derived_lemmas")
 def test_a_new_claim_that_is_open_leaves_the_old_one_proved(verify, monkeypatch):
     verify(ELECTION)
-    monkeypatch.delitem(STAGES, Stage.FIRST_INFERENCE)
-    result = verify(ELECTION + ASKED, quick=True)
+    result = verify(ELECTION + ASKED, quick=True, skip="first-inference")
     verdicts = {claim["name"]: claim["status"] for claim in result.data["properties"]}
     assert (verdicts["one_leader"], verdicts["asked"]) == ("proved", "unknown")
 
 
 @pytest.mark.ci
 def test_a_proof_that_has_no_time_left_for_inference_says_so(verify, monkeypatch):
-    monkeypatch.delitem(STAGES, Stage.FIRST_INFERENCE)
     monkeypatch.setattr(budget.Budget, "unreserved_seconds", lambda self: 0.5)
-    assert "time ran out" in verify(ELECTION).text
+    assert "time ran out" in verify(ELECTION, skip="first-inference").text
 
 
 @pytest.mark.ci
@@ -211,8 +206,7 @@ def test_inference_starts_from_the_lemmas_that_an_edit_has_left(verify, monkeypa
         return find.find(model, options)
 
     monkeypatch.setattr("accordant.inference.portfolio.find_in_parallel", search)
-    monkeypatch.delitem(STAGES, Stage.FIRST_INFERENCE)
-    assert verify(ELECTION + ASKED).status == "proved"
+    assert verify(ELECTION + ASKED, skip="first-inference").status == "proved"
     assert seen
 
 
@@ -253,8 +247,7 @@ def test_a_search_stalls_when_no_further_claim_becomes_inductive(turns, stalled)
 @pytest.mark.usefixtures("without_derived_lemmas")
 def test_a_stalled_proof_stops_both_searches_and_says_so(verify, monkeypatch):
     shorten_patience(monkeypatch)
-    monkeypatch.delitem(STAGES, Stage.FIRST_INFERENCE)
-    result = verify(REGISTRATION, timeout=3000)
+    result = verify(REGISTRATION, timeout=3000, skip="first-inference")
     assert result.status == "not inductive"
     assert "nothing had improved for a while" in result.text
 
@@ -279,8 +272,7 @@ def test_a_search_for_bugs_that_is_stopped_after_the_last_candidate_says_so(veri
     exhausted = find.Found((), False, "no candidates", exhausted=True)
     shorten_patience(monkeypatch)
     monkeypatch.setattr(inference, "_attempts", lambda *_: exhausted)
-    monkeypatch.delitem(STAGES, Stage.FIRST_INFERENCE)
-    result = verify(REGISTRATION, timeout=3000)
+    result = verify(REGISTRATION, timeout=3000, skip="first-inference")
     assert "no candidates; nothing had improved for a while" in result.text
 
 
@@ -295,18 +287,3 @@ def test_the_edits_of_the_benchmark_apply(script, tmp_path):
         text = text.replace(edit["old"], edit["new"])
     (path := tmp_path / "spec.accord").write_text(text)
     compile_file(path)
-
-
-@pytest.mark.parametrize("quick", [False, True])
-def test_the_search_does_not_wait_for_a_busy_solver(verify, monkeypatch, quick):
-    monkeypatch.setattr(budget, "_BEFORE_SEARCH", 1e-6)
-    monkeypatch.setattr(searches, "hints", lambda state: forbidden() if state.failure else ())
-    monkeypatch.setattr(selection, "select", forbidden)
-    assert verify(ELECTION.replace("durable ", ""), quick=quick).status == "refuted"
-
-
-def test_a_skipped_first_search_does_not_begin_early_either(verify, monkeypatch):
-    monkeypatch.setattr(budget, "_BEFORE_SEARCH", 1e-6)
-    monkeypatch.setattr(searches, "first_look", forbidden)
-    text = "protocol P\nrole N:\n    on_duty: bool = false\nsafety s: forall n: N: not n.on_duty\n"
-    assert verify(text, skip=["first-search"]).status == "proved"

@@ -9,7 +9,8 @@ import pytest
 from accordant.inference.derived.candidate import Candidate, Kind
 from accordant.inference.derived.flow import Flow
 from accordant.model.term import Apply, AtMost, Number
-from accordant.pipeline.proof.stages import searches, selection
+from accordant.modelcheck import background
+from accordant.pipeline.proof.stages import selection
 from accordant.prove.counterexample import Context, CounterexampleFinder
 from accordant.prove.effort import quick_round
 from accordant.prove.lemmas.on_demand import OnDemand
@@ -90,7 +91,7 @@ def test_a_failing_step_is_reused_until_an_invariant_excludes_it(verify, monkeyp
 
 
 def test_the_search_is_repeated_only_for_new_open_obligations(verify, monkeypatch):
-    looks = counting(monkeypatch, searches, "first_look")
+    looks = counting(monkeypatch, background, "first_look")
     text = DRIFT + WITH_A_LEMMA
     verify(text)
     assert len(looks) == 1

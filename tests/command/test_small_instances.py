@@ -8,6 +8,7 @@ import accordant
 import pytest
 from accordant.frontend import compile_file
 from accordant.modelcheck.explicit.reachability import Sweep
+from accordant.modelcheck.novelty.search import NoveltySearch
 from accordant.modelcheck.portfolio import Search
 
 CLAIM = """protocol Claim
@@ -23,7 +24,7 @@ role Node never crashes:
 """
 FALSE = "safety alone: forall a, b: Node: a.holds and b.holds implies a = b\n"
 TRUE = "safety caused: forall n: Node: n.knows implies exists m: Node: m.holds\n"
-EARLIER = ["first-search", "derived-lemmas", "second-search", "first-inference"]
+LEMMAS = ["derived-lemmas", "first-inference"]
 
 
 def verify(tmp_path, text, **options):
@@ -32,10 +33,8 @@ def verify(tmp_path, text, **options):
 
 
 def test_a_bug_in_a_small_instance_is_found_without_inference(tmp_path, monkeypatch):
-    monkeypatch.setattr(Search, "shallow_violations", lambda *given: iter(()))
-    monkeypatch.setattr(Search, "find_violation", None)
-    monkeypatch.setattr("accordant.pipeline.proof.stages.inference.Beside", None)
-    result = verify(tmp_path, CLAIM + FALSE, skip=EARLIER)
+    monkeypatch.setattr(NoveltySearch, "violations", lambda *given: iter(()))
+    result = verify(tmp_path, CLAIM + FALSE, skip=[*LEMMAS, "inference"], search=2)
     assert result.status == "refuted"
     assert "with 2 Node, no execution has fewer steps" in result.text
 
@@ -44,7 +43,7 @@ def test_the_long_search_continues_with_the_finished_instances(tmp_path):
     (path := tmp_path / "spec.accord").write_text(CLAIM + TRUE)
     model = compile_file(path).model
     first = Search(model)
-    assert [*first.small_violations(["caused"], 0.8)] == []
+    assert first.sweep.first_violation(["caused"], 0.8) is None
     later = Search(model, begun=first).not_reached("caused")
     assert later.complete[0].sizes == "2 Node"
     assert not later.shallow
@@ -54,13 +53,13 @@ def test_the_long_search_continues_with_the_finished_instances(tmp_path):
 def test_without_a_useful_instance_the_command_searches(tmp_path, monkeypatch, quick, command):
     monkeypatch.setattr(Sweep, "first_violation", lambda *given: None)
     options = {"quick": True} if quick else {"infer": False}
-    result = verify(tmp_path, CLAIM + TRUE, skip=EARLIER, search=0.2, **options)
+    result = verify(tmp_path, CLAIM + TRUE, skip=LEMMAS, search=0.2, **options)
     failure = result.data["failure"]
     assert re.search("`invariant NAME: .*No instance of a useful size was", failure["advice"])
     assert failure["command"] == f"accordant {command} {tmp_path / 'spec.accord'}"
 
 
 def test_with_a_useful_instance_the_advice_is_an_invariant(tmp_path):
-    result = verify(tmp_path, CLAIM + TRUE, skip=EARLIER, search=1, infer=False)
+    result = verify(tmp_path, CLAIM + TRUE, skip=LEMMAS, search=1, infer=False)
     assert "`invariant NAME: " in result.data["failure"]["advice"]
     assert "No instance" not in result.data["failure"]["advice"]

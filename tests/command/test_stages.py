@@ -1,7 +1,9 @@
 """Each stage of a proof by itself: its budget, its time in the profile, and leaving it out."""
 
+import math
 import re
 from dataclasses import replace
+from functools import partial
 
 import accordant
 import pytest
@@ -11,7 +13,8 @@ from accordant.document.proofs import Profile
 from accordant.frontend import compile_file
 from accordant.options.stages import Stage
 from accordant.pipeline.proof.stages import budget as budgets
-from accordant.pipeline.proof.stages.of_spec import STAGES, first_state
+from accordant.pipeline.proof.stages.of_spec import ENGINES, first_state
+from accordant.pipeline.proof.stages.scheduler import run
 from accordant.pipeline.proof.stages.selection import select
 from accordant.prove.lemmas import on_demand
 from accordant.prove.options import VerifyOptions
@@ -49,15 +52,11 @@ def stages_of(result):
     return [one["path"][0] for one in result.data["profile"]["stages"] if len(one["path"]) == 1]
 
 
-def test_a_spec_has_a_function_for_every_stage():
-    assert set(STAGES) == set(Stage)
-
-
 def test_the_profile_has_the_stages_that_ran_in_their_order(tmp_path):
     result = verify(tmp_path, POSITIVE, profile=True)
     assert result.status == "proved"
-    until_verdicts = list(Stage)[: list(Stage).index(Stage.VERDICTS) + 1]
-    assert stages_of(result) == ["compiling", *until_verdicts]
+    until_verdicts = list(Stage)[1 : list(Stage).index(Stage.VERDICTS) + 1]
+    assert [one for one in stages_of(result) if one != "search"] == ["compiling", *until_verdicts]
     assert ["verdicts", "vacuity"] in [one["path"] for one in result.data["profile"]["stages"]]
     assert result.data["profile"]["proofs"] > 0
     assert "derived-lemmas" in result.text
@@ -66,10 +65,10 @@ def test_the_profile_has_the_stages_that_ran_in_their_order(tmp_path):
 def test_a_stage_that_overruns_the_limit_leaves_the_report_of_the_earlier_ones(
     tmp_path, monkeypatch
 ):
-    def overrun(state):
+    def overrun(*arguments):
         raise OutOfTime
 
-    monkeypatch.setitem(STAGES, Stage.INFERENCE, overrun)
+    monkeypatch.setattr("accordant.pipeline.proof.stages.inference._infer", overrun)
     result = verify(tmp_path, POSITIVE, skip=["derived-lemmas", "first-inference"], search=0.1)
     assert "does not preserve never_negative" in result.text
     assert "the time limit was reached" in result.text
@@ -90,7 +89,7 @@ def test_a_bug_is_found_without_any_one_stage(tmp_path, stage):
 
 @pytest.mark.parametrize("name", ["verdicts", "guessing"])
 def test_only_an_optional_stage_can_be_skipped(tmp_path, name):
-    with pytest.raises(accordant.UsageError, match="first-search"):
+    with pytest.raises(accordant.UsageError, match="derived-lemmas"):
         verify(tmp_path, POSITIVE, skip=name)
 
 
@@ -177,18 +176,16 @@ def test_no_stage_overruns_its_budget(monkeypatch, name):
     options = VerifyOptions(search_seconds=2.0, counterexample_seconds=1.0)
     state = first_state(one, options, infer_seconds=600)
     state.budget = replace(state.budget, infer_seconds=600)
-    most = {
-        Stage.FIRST_SEARCH: state.budget.search(Stage.FIRST_SEARCH, one.model),
-        Stage.SECOND_SEARCH: state.budget.search(Stage.SECOND_SEARCH, one.model),
-    }
-    for stage, run in STAGES.items():
+
+    def measured(engine, state):
         work, begun = meter().done, cpu_seconds()
-        with budget(600):
-            if not state.is_decided:
-                run(state)
+        engine.run(state)
         work, seconds = meter().done - work, cpu_seconds() - begun
-        assert work <= 2 * most.get(stage, 10.0) + 0.5, stage
-        assert seconds <= OVERRUN * (seconds_per_unit() * (work + 0.2) + compiling), stage
+        assert work <= 20.5, engine.stage
+        assert seconds <= OVERRUN * (seconds_per_unit() * (work + 0.2) + compiling), engine.stage
+
+    with budget(600):
+        run([replace(e, run=partial(measured, e), weight=math.inf) for e in ENGINES], state)
     assert state.report.status in ("proved", "not inductive", "unknown")
 
 

@@ -140,7 +140,7 @@ class QuickUpgrade(_Proof):
     """The proof of an upgrade from the versions' own invariants."""
 
     def __init__(self, composed: Composed) -> None:
-        skipped = frozenset({Stage.FIRST_SEARCH, Stage.DERIVED})
+        skipped = frozenset({Stage.SEARCH, Stage.DERIVED})
         super().__init__(composed, replace(OPTIONS, skipped=skipped), lambda *_: None)
 
     def _safety(self, seconds: float) -> Attempt:

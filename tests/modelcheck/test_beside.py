@@ -10,7 +10,7 @@ from typing import Any
 
 import accordant
 import pytest
-from accordant.deadline import limited, spend
+from accordant.deadline import limited
 from accordant.inference.find import Found
 from accordant.modelcheck.background import Beside, Question, answers
 from accordant.modelcheck.instances.enumeration import search_scopes
@@ -18,7 +18,6 @@ from accordant.modelcheck.portfolio import Search
 from accordant.modelcheck.replay import broken_properties
 from accordant.pipeline import verify
 from accordant.pipeline.proof.claims import VerifyOptions
-from accordant.pipeline.proof.stages import budget
 from accordant.pipeline.proof.stages import inference as found
 from accordant.pipeline.verify import run_stages
 from accordant.verdict import NotReached, Reachable
@@ -49,15 +48,14 @@ def test_its_executions_are_those_of_the_model() -> None:
 def test_it_ends_when_nobody_needs_it_any_more() -> None:
     model = compile_spec("specs/paxos.accord").model
     with Beside(Question(model, ("agreement",), 600.0, jobs=2)) as search:
-        assert not search.has_found
-    assert search._process._process.returncode is not None
-    assert search.answers == {}
+        search.catch_up(1.0)
+        process = search._process._process
+    assert process.returncode is not None
+    assert search.executions == ()
 
 
 @pytest.mark.ci
 def test_an_execution_ends_the_search_for_invariants(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(budget, "_CLAIM_SEARCH", 0.0)
-    monkeypatch.setattr(budget, "LEAST_SECONDS", 0.0)
     one = compile_spec(SPEC)
     plain = replace(one, model=one.model.without_scenarios)
     report = run_stages(plain, VerifyOptions(), inference=60.0)
@@ -83,32 +81,11 @@ def test_the_search_for_invariants_is_in_the_time_that_is_told(
     assert (report.status, report.seconds) == ("proved", 100.0)
 
 
-class Scripted:
-    """Stands in for the search process."""
-
-    def __init__(self, question: Question | None = None) -> None:
-        self.question, self.answers = question, {}
-        self.has_found = self.has_ended = False
-        self.work = 0.0
-
-    def __enter__(self) -> Scripted:
-        return self
-
-    def __exit__(self, *error: object) -> None:
-        pass
-
-    def unless_found(self, run: Any) -> Any:
-        return run()
-
-    def wait(self, seconds: float, work: float) -> None:
-        pass
-
-
 @pytest.mark.parametrize(("given", "work"), [({}, float("inf")), ({"search": 70}, 70)])
 def test_both_searches_get_the_time_limit_unless_an_option_says_less(
     monkeypatch: pytest.MonkeyPatch, tmp_path: Path, given: Any, work: float
 ) -> None:
-    searches, attempts, find = [], [], found._find
+    attempts, find = [], found._find
 
     def unlucky(one: Any, options: VerifyOptions, progress: Any, seconds: float, *rest) -> Found:
         attempts.append((options.seed, seconds))
@@ -117,11 +94,13 @@ def test_both_searches_get_the_time_limit_unless_an_option_says_less(
         return find(one, options, progress, seconds, *rest)
 
     monkeypatch.setattr(found, "_find", unlucky)
-    monkeypatch.setattr(found, "Beside", lambda q, _: searches.append(Scripted(q)) or searches[-1])
+    limits = set()
+    monkeypatch.setattr(Beside, "has_ended", False)
+    monkeypatch.setattr(Beside, "_continue", lambda own, *_, **__: limits.add(own.question.work))
     path = written(tmp_path, ALARM)
     assert accordant.verify(path, timeout=1000, cache=False, **given).status == "proved"
     assert len({seed for seed, _ in attempts}) == 3
-    assert searches[0].question.work == work
+    assert limits == {work}
     assert 240 < attempts[0][1] <= 900
 
 
@@ -141,16 +120,13 @@ def test_an_execution_interrupts_inference_that_reports_no_progress(
 
 
 def test_with_one_job_it_takes_turns_in_this_process(monkeypatch: pytest.MonkeyPatch) -> None:
-    def endless() -> None:
-        while True:
-            spend(1.0)
-
     monkeypatch.setattr("accordant.modelcheck.background.Aside", None)
     model = compile_text(f"{ALARM}safety never: false\n").model
     with Beside(Question(model, ("never",), 1.0)) as search:
         assert search.unless_found(lambda: "a quick proof") == "a quick proof"
-        assert search.answers == {}
-        assert limited(600.0, lambda: search.unless_found(partial(limited, 60.0, endless))) is None
+        assert search.executions == ()
+        search.catch_up(0.1)
+        assert search.unless_found(lambda: "a late proof") is None
         assert isinstance(search.answers["never"], Reachable)
 
 

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from typing import Any
-
 import pytest
 from accordant.diagnostics import SpecError
 from accordant.model.system import Model, Scenario
@@ -12,12 +10,10 @@ from accordant.modelcheck.portfolio import Search
 from accordant.modelcheck.scenarios import check as search
 from accordant.modelcheck.scenarios.check import decide
 from accordant.pipeline.proof.claims import VerifyOptions
-from accordant.pipeline.proof.stages import inference
 from accordant.pipeline.verify import run_stages
 from accordant.verdict import Cause, Impossible, NotReached, Reachable, ScenarioResult, Unknown
 
 from tests.compiling import compile_text, model_of
-from tests.modelcheck.test_beside import Scripted
 
 SPEC = """protocol Settings
 enum Mode: Slow, Fast
@@ -101,17 +97,11 @@ def test_an_undecided_scenario_continues_beside_the_search(monkeypatch: pytest.M
             return ScenarioResult(scenario, Unknown("out of time", cause=Cause.TIME))
         return decide(model, scenario, seconds)
 
-    def beside(*question: Any) -> Scripted:
-        events.append("search")
-        return Scripted()
-
     monkeypatch.setattr(search, "decide", slow)
     monkeypatch.setattr(Search, "find_violation", lambda *given: NotReached("nothing"))
-    monkeypatch.setattr("accordant.modelcheck.shallow.first_look", lambda *given: {})
-    monkeypatch.setattr(inference, "Beside", beside)
     one = compile_text(spec(ALL.format(1, "true"), "violation of stays"))
-    options = VerifyOptions(timeout=3600, skipped=frozenset({"deep-search", "small-instances"}))
+    options = VerifyOptions(timeout=3600, skipped=frozenset({"search"}))
     report = run_stages(one, options, inference=200.0)
-    assert events == [10, "search", 50]
+    assert events == [10, 50]
     assert [result.status for result in report.properties] == ["refuted"]
     assert isinstance(report.scenarios[0].verdict, Reachable)

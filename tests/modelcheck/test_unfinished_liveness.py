@@ -11,8 +11,6 @@ from accordant.deadline import Deadline, OutOfTime, limited
 from accordant.inference.find import Found
 from accordant.modelcheck.liveness import eventually
 from accordant.modelcheck.liveness.instances import Survey
-from accordant.options.stages import Stage
-from accordant.pipeline.proof.stages.of_spec import STAGES
 
 from tests.command.running import run
 from tests.compiling import model_of
@@ -170,11 +168,11 @@ def test_a_check_that_overruns_the_time_limit_lists_what_held(monkeypatch):
 
 
 def test_a_first_look_survives_the_time_limit_of_a_later_stage(tmp_path, monkeypatch):
-    def overrun(state):
+    def overrun(*arguments):
         raise OutOfTime
 
     late_with(monkeypatch, 3)
-    monkeypatch.setitem(STAGES, Stage.INFERENCE, overrun)
+    monkeypatch.setattr("accordant.pipeline.proof.stages.inference._infer", overrun)
     code, found = verified(tmp_path, ECHO + OPEN + EVENTUALLY, *WITHOUT_LEMMAS)
     assert (code, found["status"]) == (3, "unknown")
     assert [one["sizes"] for one in found["instances"]] == ["1 Node", "2 Node"]

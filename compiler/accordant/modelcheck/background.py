@@ -1,7 +1,7 @@
-"""The search for counterexamples beside a search for lemmas. The first to succeed ends the other.
+"""The search for counterexamples beside a proof, which gives it work as it sees fit.
 
-With one job the two take turns in this process. With more, the search has a process of its own,
-whose executions are replayed here. Either way, nothing that inference does changes its course.
+Its first look is always taken in this process. After that it has a process of its own if there is
+more than one job, whose executions are replayed here.
 """
 
 from __future__ import annotations
@@ -13,34 +13,35 @@ import threading
 import time
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, closing, suppress
-from dataclasses import dataclass
-from functools import partial
-from typing import TYPE_CHECKING, Self, TypeVar
+from contextvars import copy_context
+from dataclasses import dataclass, replace
+from functools import cached_property, partial
+from typing import Self, TypeVar
 
 from accordant_common.processes import Aside, pipe_for_answers
 
-from accordant.deadline import Deadline, enter_phase, limited, unless
+from accordant.deadline import METER, Deadline, budget, enter_phase, limited, meter, unless
 from accordant.heuristics import adopt, failed_searches, heuristic
 from accordant.model.system import Model
+from accordant.modelcheck.confirm import confirmed
 from accordant.modelcheck.instances.needs import Needs
+from accordant.modelcheck.novelty.budgets import deep_work
+from accordant.modelcheck.novelty.search import NoveltySearch
+from accordant.modelcheck.portfolio import Search, SearchOptions
+from accordant.modelcheck.shallow import SHORTER, first_look
 from accordant.modelcheck.trace_transfer import Execution, by_name, taken_again
 from accordant.native.build import using_cores
-from accordant.turns import Share, Turns, coroutine, interleave
+from accordant.turns import Turns, coroutine
 from accordant.verdict import NotReached, Reachable
 
-if TYPE_CHECKING:
-    from accordant.modelcheck.novelty.search import NoveltySearch
-    from accordant.modelcheck.portfolio import Engine, Search
-
 _AFTERWARDS = 1.5
-"""The work for a shorter execution, and for the other claims, once one is violated."""
+"""The work for the other claims, once one is violated."""
 
-_HEAD_START, _EQUAL, _LATER = 3.0, 40.0, 0.5
-"""On one core, inference does so much work first. Then the search has an equal share for so much
-work, which finds most bugs, and after that a smaller one."""
+_LEAST = 0.01
+"""The least work of a turn."""
 
 _OTHER_SEED = 50_000
-"""The distance to a seed that no other search of the same run has."""
+"""The distance between the seeds of two processes, so that the second repeats no choices."""
 
 _NAME = "the search for a counterexample"
 
@@ -49,12 +50,10 @@ _Result = TypeVar("_Result")
 
 @dataclass(frozen=True, slots=True)
 class Question:
-    """Which claims may be violated, and the `work` for all of them.
+    """Which claims may be violated, and the most `work` for all of them, after the first `look`.
 
-    `hints`: see `Search`. `endless`, `seed`: see `SearchOptions`. `jobs`: the cores
-    of the search and inference together. `ahead`: the work that the search has had before, for
-    which inference is compensated on one core. `first_pass`: engines with the work of their turns,
-    which are taken in place of the long search.
+    `hints`: see `Search`. `endless`, `seed`: see `SearchOptions`. `jobs`: the cores of the search
+    and the proof together. `begins_deep`: whether novelty search then has a head start.
     """
 
     model: Model
@@ -64,44 +63,203 @@ class Question:
     endless: bool = False
     seed: int = 0
     jobs: int = 1
-    ahead: float = 0.0
-    first_pass: tuple[tuple[Engine, float], ...] = ()
+    look: float = 0.0
+    begins_deep: bool = False
+
+    @property
+    def head_start(self) -> float:
+        """The work of novelty search before the other searches begin."""
+        return self.look + (min(deep_work(self.model), self.work) if self.begins_deep else 0.0)
 
 
 class Beside:
-    """A search and its answers so far. Use it in a `with` statement, which ends it."""
+    """A search and its answers so far, with the time limit of the code that makes it. Close it."""
 
-    def __init__(self, question: Question, begun: NoveltySearch | Search | None = None) -> None:
-        """`begun`: a search of the same model, which is continued if there is only one job."""
-        self._begun = begun
-        self._question, self._stack = question, ExitStack()
+    def __init__(self, question: Question, begun: NoveltySearch | None = None) -> None:
+        """`begun`: a search of the same model, which it continues."""
+        self.question = question
+        self._begun: NoveltySearch | Search | None = begun
+        self._context, self._running = copy_context(), ExitStack()
         self._found = threading.Event()
         self._answers: dict[str, Execution | Reachable | NotReached] = {}
         self._failures: dict[str, str] = {}
-        self._turns = self._stack.enter_context(closing(coroutine(self._search)))
+        self._turns: Turns[None] | None = None
         self._process: Aside | None = None
-        self._ended = not question.names
-        self._work = 0.0
-        self._start = time.monotonic()
-        if question.jobs > 1:
-            aside = Aside("accordant.modelcheck.background", question, self._keep)
-            self._process = self._stack.enter_context(aside)
+        self._processes = 0
+        self._has_looked = self._ended = self._is_busy = False
+        self._work = self._started = 0.0
 
     def __enter__(self) -> Self:
         return self
 
     def __exit__(self, *error: object) -> None:
-        self._stack.close()
+        self.close()
+
+    def close(self) -> None:
+        """End it. Its answers remain."""
+        self._work = self.work
+        self._running.close()
+        self._process, self._ended = None, True
         adopt(self._failures)
+
+    def ask(self, question: Question) -> None:
+        """Continue with other claims, hints or work, from the next turn on."""
+        if question == self.question or self.has_found:
+            return
+        self.question = question
+        if question.names and (self._process is not None or self._ended):
+            self.close()
+            self._turns, self._ended = None, False
+
+    # --- what it knows ------------------------------------------------------------------------
+
+    @cached_property
+    def novelty(self) -> NoveltySearch:
+        """The search on real values in this process."""
+        question, begun = self.question, self._begun
+        if isinstance(begun, NoveltySearch):
+            return begun
+        return NoveltySearch(question.model, question.hints, question.seed)
+
+    @property
+    def idle_search(self) -> NoveltySearch | Search | None:
+        """The search in this process, for others to continue; None in the middle of a turn."""
+        return (self._begun or self.novelty) if self._turns is None or self._ended else None
+
+    @property
+    def has_found(self) -> bool:
+        """Whether there is an execution that violates a claim."""
+        return self._found.is_set()
+
+    @property
+    def has_ended(self) -> bool:
+        """Whether the answers are final."""
+        if self._process is not None:
+            return self._process.has_ended
+        return self._ended or not self.question.names or not (self._look or self.question.work)
+
+    @property
+    def is_wanted(self) -> bool:
+        """Whether it has open claims, and is not taking a turn."""
+        return bool(self.question.names) and not self._is_busy
+
+    @property
+    def work(self) -> float:
+        """The work that it has done; that of another process can only be timed."""
+        return self._work + (0.0 if self._process is None else time.monotonic() - self._started)
+
+    @property
+    def executions(self) -> tuple[Reachable, ...]:
+        """The confirmed violations. Raises `ReplayError`."""
+        model = self.question.model
+        return tuple(
+            confirmed(model, taken_again(model, one) if isinstance(one, Execution) else one)
+            for one in list(self._answers.values())
+            if not isinstance(one, NotReached)
+        )
+
+    @property
+    def answers(self) -> dict[str, Reachable | NotReached]:
+        """The same, and how far it has looked for the other claims."""
+        found: dict[str, Reachable | NotReached] = {one.name: one for one in self.executions}
+        for name in self.question.names:
+            if isinstance(known := self._answers.get(name), NotReached):
+                found.setdefault(name, known)
+            elif name not in found:
+                found[name] = self._only_novelty.not_reached(name)
+        return found
+
+    @cached_property
+    def _only_novelty(self) -> Search:
+        return Search(self.question.model, begun=self.novelty)
+
+    # --- its turns ----------------------------------------------------------------------------
+
+    def catch_up(self, work: float) -> None:
+        """Let it continue until it has had so much work in all, but wait for no other process."""
+        self._continue(Deadline(None), work, waits=False)
+
+    def wait(self, seconds: float, work: float = math.inf) -> None:
+        """Let it continue to its end, for at most so many seconds and so much more work."""
+        self._continue(Deadline(seconds), self.work + work, waits=True)
+
+    def unless_found(self, run: Callable[[], _Result]) -> _Result | None:
+        """Return the result of `run`, unless the other process finds a violation meanwhile."""
+        if self.has_found:
+            return None
+        return run() if self.question.jobs == 1 else unless(self._found, run)
+
+    def _continue(self, deadline: Deadline, until: float, *, waits: bool) -> None:
+        """After a violation it takes its last answers, whatever the work; it has its own limits."""
+        self._is_busy = True
+        try:
+            while not self.has_ended and (
+                self.has_found or (self.work < until and deadline.remaining > 0)
+            ):
+                if self._process is not None:
+                    if not (waits or self.has_found):
+                        return
+                    self._process.wait(0.05)
+                else:
+                    before = meter().done
+                    self._turn(deadline, until - self._work)
+                    self._work += meter().done - before
+        finally:
+            self._is_busy = False
+
+    @property
+    def _look(self) -> float:
+        """The work that is left of the first look."""
+        return 0.0 if self._has_looked else max(0.0, self.question.look - self._work)
+
+    def _turn(self, deadline: Deadline, work: float) -> None:
+        if self._look:
+            self._context.run(METER.set, meter())
+            self._context.run(self._take_look, deadline, max(_LEAST, min(work, self._look)))
+        elif self.question.jobs > 1:
+            self._has_looked = True
+            self._processes += 1
+            question = self.question
+            question = replace(question, seed=question.seed + _OTHER_SEED * self._processes)
+            question = question if self._processes == 1 else replace(question, begins_deep=False)
+            aside = Aside("accordant.modelcheck.background", question, self._keep)
+            self._process, self._started = self._running.enter_context(aside), time.monotonic()
+        else:
+            if self._turns is None:
+                self._has_looked = True
+                turns = self._context.run(coroutine, self._search)
+                self._turns = self._running.enter_context(closing(turns))
+            next(self._turns, None)
+
+    def _take_look(self, deadline: Deadline, work: float) -> None:
+        question, before = self.question, meter().done
+        enter_phase(0, 1, "searching the smallest instances for a counterexample")
+        with budget(deadline.remaining), heuristic(_NAME):
+            model, names = question.model, question.names
+            found = first_look(model, names, question.hints, work, question.seed, self.novelty)
+            for answer in found.items():
+                self._keep(answer)
+        self._ended = self.has_found
+        self._has_looked = meter().done - before < work / 2 and deadline.remaining > 0  # it is idle
 
     def _search(self) -> None:
         try:
             enter_phase(0, 1, "searching for a counterexample")
             with using_cores(1), heuristic(_NAME):
-                for answer in answers(self._question, self._found.set, self._begun):
-                    self._keep(answer)
+                while not self._answer(self.question):
+                    pass
         finally:
             self._ended = True
+
+    def _answer(self, question: Question) -> bool:
+        """Search to the end, unless there is a new question. Return whether it has."""
+        self._begun = search = _search_for(question, self._begun or self.novelty)
+        search.on_violation = self._found.set
+        for answer in answers(question, search):
+            self._keep(answer)
+            if question is not self.question and not self.has_found:
+                return False
+        return question is self.question or self.has_found
 
     def _keep(self, answer: tuple[str, Execution | Reachable | NotReached | str]) -> None:
         """Take an answer about a claim, or the note on a search that has failed."""
@@ -113,82 +271,27 @@ class Beside:
         if not isinstance(found, NotReached):
             self._found.set()
 
-    @property
-    def has_found(self) -> bool:
-        """Whether there is an execution that violates a claim."""
-        return self._found.is_set()
 
-    @property
-    def has_ended(self) -> bool:
-        """Whether the answers are final."""
-        return self._ended if self._process is None else self._process.has_ended
-
-    @property
-    def answers(self) -> dict[str, Reachable | NotReached]:
-        """What is known by now of the claims. Raises `ReplayError`."""
-        model = self._question.model
-        return {
-            name: taken_again(model, answer) if isinstance(answer, Execution) else answer
-            for name, answer in list(self._answers.items())
-        }
-
-    def unless_found(self, run: Callable[[], _Result]) -> _Result | None:
-        """Return the result of `run`, which is not None, unless a violation interrupts it."""
-        if self.has_found:
-            return None
-        if self._process is not None:
-            return unless(self._found, run)
-        turns: Turns[_Result] = (None for _ in self._turns)  # closing this leaves the search open
-        own = Share[_Result](coroutine(run))
-        search = Share[_Result](turns, start=max(_HEAD_START, self._question.ahead))
-        with closing(interleave((own, search))) as results:
-            earlier = self._work
-            for result in results:
-                self._work = earlier + search.work
-                if result is not None:
-                    return result
-                if self.has_found:
-                    break
-                search.weight = 1.0 if search.work < _EQUAL else _LATER
-        self.wait(math.inf)  # its last answers; it has its own limits
-        return None
-
-    @property
-    def work(self) -> float:
-        """The work that the search has done; that of another process can only be timed."""
-        return self._work if self._process is None else time.monotonic() - self._start
-
-    def wait(self, seconds: float, work: float = math.inf) -> None:
-        """Let the search continue to its end, for at most so many seconds and so much more work."""
-        if self._process is not None:
-            self._process.wait(min(seconds, work))
-            return
-        deadline = Deadline(seconds).after_work(work)
-        while deadline.remaining > 0 and not self._ended:
-            next(self._turns, None)
+def _search_for(question: Question, begun: NoveltySearch | Search | None = None) -> Search:
+    options = SearchOptions(shorter=SHORTER, seed=question.seed, endless=question.endless)
+    return Search(question.model, options, question.hints, begun)
 
 
 def answers(
-    question: Question,
-    on_violation: Callable[[], object] = lambda: None,
-    begun: NoveltySearch | Search | None = None,
+    question: Question, search: Search | None = None
 ) -> Iterator[tuple[str, Reachable | NotReached]]:
     """Search until a claim is violated, the work is done, or nothing is left to search.
 
-    A later answer about a claim replaces an earlier one. `on_violation`, `begun`: see `Search`.
+    A later answer about a claim replaces an earlier one.
     """
-    from accordant.modelcheck.portfolio import Search, SearchOptions
-
     if not (names := question.names):
         return
-    if question.first_pass:
-        yield from _first_pass(question)
-        return
-    # A search that begins anew would repeat the random choices of the one that was ahead.
-    seed = question.seed + (_OTHER_SEED if question.ahead and question.jobs > 1 else 0)
-    options = SearchOptions(shorter=_AFTERWARDS, seed=seed, endless=question.endless)
-    search = Search(question.model, options, question.hints, begun)
-    search.on_violation = on_violation
+    search = search or _search_for(question)
+    deep = question.head_start - search.novelty.work if question.begins_deep else 0.0
+    with heuristic("novelty search"):
+        if deep > 0 and (met := [*search.deep_violations(names, deep)]):
+            yield from ((one.name, one) for one in met)
+            return
     for found in search.turns(names, question.work):
         if found is None:
             yield from ((name, search.not_reached(name)) for name in names)
@@ -196,20 +299,6 @@ def answers(
         yield found.name, found
         for name, share in search.shares([name for name in names if name != found.name]):
             yield name, search.find_violation(name, max(0.1, share * _AFTERWARDS))
-
-
-def _first_pass(question: Question) -> Iterator[tuple[str, Reachable | NotReached]]:
-    """Take some turns until one finds violations. After each other, say how far it has looked."""
-    from accordant.modelcheck.portfolio import Search, SearchOptions
-    from accordant.modelcheck.shallow import SHORTER
-
-    options = SearchOptions(shorter=SHORTER, seed=question.seed)
-    search = Search(question.model, options, question.hints)
-    for engine, work in question.first_pass:
-        if found := [*search.violations(engine, question.names, work)]:
-            yield from ((one.name, one) for one in found)
-            return
-        yield from ((name, search.not_reached(name)) for name in question.names)
 
 
 def main() -> None:

@@ -16,7 +16,6 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import closing
 from dataclasses import dataclass, field
-from enum import Enum
 from functools import cached_property
 from typing import TYPE_CHECKING, TypeVar
 from weakref import finalize
@@ -27,7 +26,6 @@ from accordant.deadline import Deadline, allowance, spend
 from accordant.finite.domains.clock_taint import has_ticks
 from accordant.finite.domains.integers import has_computed_values, with_own_integers
 from accordant.heuristics import heuristic
-from accordant.model.sorts import ListSort
 from accordant.model.system import Model, Ticked
 from accordant.model.term import INT
 from accordant.modelcheck.armed import preferring_armed, with_armed_timers
@@ -66,13 +64,6 @@ _TURN, _LONGEST_TURN = 2.0, 8.0
 _SOLVER_TURN = 3.0
 """The work of the solver's first turn. Most of what it can find is found by then."""
 
-_BRIEF = 0.5
-"""The work of novelty search in all, and of the solver, before the search of small instances."""
-
-_WITH_SERVICES = 0.5
-"""The share of novelty search in the turn of small instances, if a spec has services. Their wide
-rows take the other engines long to compile or to ground."""
-
 _OTHERS = 0.25
 """The work of a first look for the other claims, once one is violated."""
 
@@ -109,13 +100,6 @@ _RANDOM = "random executions"
 _ENDS = "the only one found violates it only because a finite instance lacks further values or sets"
 
 _Name = TypeVar("_Name", bound=str | None)
-
-
-class Engine(Enum):
-    """An engine in C that can be given a turn by itself, and what it searches."""
-
-    DEEP = "deep executions"
-    SMALL = "small instances"
 
 
 @dataclass(frozen=True, slots=True)
@@ -222,13 +206,6 @@ class Search:
             shortest = self._shortened(met[name], name, deadline)
             yield self._with_armed_timers(shortest, self._shorter)
 
-    def violations(
-        self, engine: Engine, names: Collection[str], work: float
-    ) -> Iterator[Reachable]:
-        """Yield an execution for each claim that one engine violates."""
-        search = self.deep_violations if engine is Engine.DEEP else self.small_violations
-        return search(names, work)
-
     def deep_violations(self, names: Collection[str], work: float) -> Iterator[Reachable]:
         """Yield an execution for each claim that novelty search violates."""
         wanted = [name for name in names if name not in self.novelty.invariants] or [*names]
@@ -240,37 +217,6 @@ class Search:
         for found in met:
             shortest = self._shortened(found, found.name, deadline)
             yield self._with_armed_timers(shortest, self._shorter)
-
-    def small_violations(self, names: Collection[str], work: float) -> Iterator[Reachable]:
-        """Yield an execution for each claim that explicit-state search of small instances violates.
-
-        Novelty search has a short turn first, and so has the solver if the model computes with
-        integers. As in `shallow_violations`, a violated invariant does not end the search.
-        """
-        deadline = allowance(work)
-        first = _WITH_SERVICES * work if self.model.calls else _BRIEF - self.novelty.work
-        if shallow := [*self.shallow_violations(names, first)]:
-            yield from shallow
-            return
-        met: dict[str, Reachable] = {}
-        invariants = self.novelty.invariants
-        if has_computed_values(self.model):
-            solving = deadline.after_work(2 * _BRIEF)
-            for name, share in self.shares([*names]):
-                if solving.remaining <= 0:  # grounding alone has taken more, and would again
-                    break
-                if found := self._unroll(name, deadline.after_work(share * _BRIEF)):
-                    met[name] = found
-        if self.model.sorts_of(ListSort):  # one instance would take longer than the whole turn
-            deadline = allowance(0.0)
-        while left := [name for name in names if name not in met]:
-            if not invariants.issuperset(met):
-                deadline = deadline.after_work(_OTHERS)
-            if (found := self._swept(left, deadline.work_left)) is None:
-                break
-            met[found.name] = found
-        for name in sorted(met, key=lambda name: name in invariants):
-            yield self._with_armed_timers(met[name], self._shorter)
 
     def find_violation(
         self, name: str | None = None, work: float | None = None

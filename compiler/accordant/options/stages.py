@@ -1,4 +1,4 @@
-"""The stages of a proof, in their order. `pipeline/proof/stages/` runs them."""
+"""The names of the engines of a proof. `pipeline/proof/stages/` says when each one runs."""
 
 from __future__ import annotations
 
@@ -6,10 +6,10 @@ from enum import StrEnum
 
 
 class Stage(StrEnum):
-    """What `verify`, `verify --from` and `infer` try next, the cheapest first.
+    """What `verify`, `verify --from` and `infer` try, as `--profile` and `--skip` name it."""
 
-    The first stage that decides the claims ends the run. A command may have nothing to do in one.
-    """
+    SEARCH = "search"
+    """Search for a bug, beside the others, for as long as a claim is open."""
 
     CACHED = "cached-lemmas"
     """Prove with the lemmas that were stored for this model, or for the same claims."""
@@ -20,24 +20,17 @@ class Stage(StrEnum):
     LAST_RUN = "last-run"
     """Prove with the lemmas of the last run, although the claims have changed."""
 
-    FIRST_SEARCH = "first-search"
-    """Search for a bug for a moment, since no lemma helps a spec that is wrong."""
+    SCENARIOS = "scenarios"
+    """Check the scenarios that expect a violation."""
 
     DERIVED = "derived-lemmas"
-    """Read candidate lemmas off the code, and select those that the claims need. After a head
-    start, the selection gives way to the second search, the deep one and the small instances."""
-
-    SECOND_SEARCH = "second-search"
-    """Continue the search in a large spec, if a claim is still open."""
+    """Read candidate lemmas off the code, and select those that the claims need."""
 
     FIRST_INFERENCE = "first-inference"
     """Try the provenance lemmas, which need no samples from C."""
 
-    DEEP_SEARCH = "deep-search"
-    """Search large instances by novelty."""
-
-    SMALL_INSTANCES = "small-instances"
-    """Search small instances exhaustively, before anything slow is spent on a proof."""
+    STUCK_RUNS = "stuck-runs"
+    """Search for a livelock on a stable network, before hard proofs of safety use up the time."""
 
     VERDICTS = "verdicts"
     """Decide each claim with the selected lemmas, and find the steps that fail."""
@@ -46,7 +39,7 @@ class Stage(StrEnum):
     """Add the facts about quorums that failing steps lack."""
 
     INFERENCE = "inference"
-    """Infer invariants, beside the long search for a counterexample."""
+    """Infer invariants."""
 
     PAST_INVARIANTS = "past-invariants"
     """Search for violations of the claims that a refuted invariant has left open."""

@@ -35,8 +35,13 @@ from accordant.pipeline.partial_report import Stream
 from accordant.pipeline.proof.finishing import finished, infer_seconds, options_of, with_more
 from accordant.pipeline.proof.linearizable import with_objects
 from accordant.pipeline.proof.stages.last_run import continuing
-from accordant.pipeline.proof.stages.of_spec import STAGES, final_report, first_state, report_so_far
-from accordant.pipeline.proof.stages.state import run as run_all
+from accordant.pipeline.proof.stages.of_spec import (
+    ENGINES,
+    final_report,
+    first_state,
+    report_so_far,
+)
+from accordant.pipeline.proof.stages.scheduler import run as run_all
 from accordant.pipeline.proof.time_limit import EarlyLiveness, TimeLimit, out_of_time
 from accordant.pipeline.sizes import checked_sizes, sized_for
 from accordant.pipeline.spec_run import SpecRun
@@ -217,13 +222,12 @@ def run_stages(
             dataclasses.replace(one, model=model), options, limit.observer, inference
         )
         try:
-            limited(options.timeout, partial(run_all, STAGES, state))
+            limited(options.timeout, partial(run_all, ENGINES, state))
         except OutOfTime:
             report = limit.interrupted(model, options.only, report_so_far(state))
         else:
             report = final_report(state)
-        search = state.findings.search
-        deep = search and search.bound
+        deep = state.search and state.search.novelty.bound
         return replace(report, seconds=time.monotonic() - start, deep=deep)
 
     # Claims of linearizability enter the stages as safety claims about their marks.

@@ -14,6 +14,7 @@ Needed by benchmarks/broken/wraft_term_falls.accord.
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from functools import cached_property
 from itertools import count, islice
 from random import Random
@@ -223,6 +224,15 @@ class NoveltySearch:
             if found is not True:
                 return self.in_model(self._among_others(found))
         return None
+
+    def false_in_walks(self, names: Collection[str], work: float) -> set[str]:
+        """Return which of some claims plain walks violate. Nothing is compiled or replayed."""
+        deadline, left = allowance(work), {*names}
+        with suppress(OutOfTime):
+            while left and deadline.remaining > 0 and (one := self._next(sorted(left), deadline)):
+                if found := self._walks(one, sorted(left)):
+                    left.discard(found.point.broken or "")
+        return {*names} - left
 
     def actions(self, wanted: frozenset[str], work: float) -> frozenset[str]:
         """Return which of the `wanted` actions are taken before new ones become unlikely."""

@@ -10,8 +10,10 @@ candidates do, to fail with all of them, or to be hard.
 Within a pass, what is most likely to fail comes first: the claims, then the doubtful candidates,
 then the reliable ones. When a claim fails, the caller looks for the state that shows it. Only
 a candidate that is false in that state can help, so only those are taken from the *reserve*. If
-there is none, the failure is final. A hurried run then tries the doubtful lemmas of the claims that
-this blocks for a moment longer, since they may show further failures, and postpones the rest.
+there is none, the failure is final.
+
+A hurried run first asks whether the claims follow if the candidates that hold in some samples are
+assumed. It proves only the candidates of claims for which that succeeds, and postpones the rest.
 
 The result is no verdict. The proofs go into the cache, where the verification of the model with the
 needed candidates finds them.
@@ -50,6 +52,9 @@ Examine: TypeAlias = Callable[[Obligation, Set[str]], Set[str] | None]
 """Looks for a step that breaks an obligation although some properties hold before it. It gives the
 candidates that are false in that state, or None if it has found no step."""
 
+Sample: TypeAlias = Callable[[Set[str]], Set[str]]
+"""Gives those of some candidates that are false in a state that a short search reaches."""
+
 _Attempt: TypeAlias = Callable[[Set[str]], frozenset[str] | None]
 """Tries one goal with some candidates. It gives the names of what a proof uses, or None."""
 
@@ -61,9 +66,6 @@ _MANY: Final = 100
 
 _FEW_CLAIMS: Final = 6
 """A quick round that is stuck still gives so many hard claims to the prover."""
-
-_AFTER_STEP: Final = 1.5
-"""In a hurried run with a final failure, the work for the doubtful lemmas of blocked claims."""
 
 _WRONG_GUESSES: Final = 1.5
 """In a hurried run, the work for further candidates that fail. Then no others are taken."""
@@ -103,9 +105,9 @@ class OnDemand(Fixpoint[str, Goal]):
         self.reserve = {*reserve}
         self._with_reserve: set[Goal] = set()
         """The goals of claims that may use all of it, since no state is known for them."""
-        self._refuted: set[str] = set()
-        """The claims with a failing step that no candidate excludes."""
-        self._after_step = _AFTER_STEP
+        self._undecided: set[str] = set()
+        """The claims for which a hurried run has no patience left."""
+        self._sampled: set[str] = set()
         self._wrong_guesses = _WRONG_GUESSES
         self._dropped_at: set[Key] = set()
         """The obligations at which candidates were dropped, here or in the `resume`d selection."""
@@ -156,6 +158,7 @@ class OnDemand(Fixpoint[str, Goal]):
         deadline: Deadline,
         progress: Callable[[str], None],
         examine: Examine = lambda obligation, assumed: None,
+        sample: Sample = lambda names: frozenset(),
     ) -> set[str]:
         """Prove some claims as far as possible; return the needed candidates.
 
@@ -170,13 +173,20 @@ class OnDemand(Fixpoint[str, Goal]):
             nonlocal is_stopped, start
             needed = {*claims}
             due, goals = self._due(dict.fromkeys(claims))
+            if (due is not Pass.LIGHT or self.failed) and self._drops_sampled(roots, sample):
+                return
+            needed.update(self._needed_for(roots))
             for goal in goals:
                 name = goal.obligation.name
                 if name in self.dropped:
                     continue
                 progress("selecting the derived lemmas that the proof needs")
                 if due is not Pass.LIGHT and (self._patience <= 0 or self._is_stuck(goals)):
-                    is_stopped = True
+                    is_stopped = name in self._candidates or not self._policy.is_hurried
+                    hard = (
+                        one for one, _ in self._open_goals(claims) if one not in self._candidates
+                    )
+                    self._undecided.update([] if is_stopped else hard)
                     return
                 begun = meter().done
                 seconds = time.process_time()
@@ -187,10 +197,6 @@ class OnDemand(Fixpoint[str, Goal]):
                     self._uses[goal] = sorted(result)
                     needed |= result
                     self.reserve -= result
-                    if self._is_postponing and name in self._candidates and self._after_step > 0:
-                        self._after_step -= meter().done - begun
-                        if self._after_step <= 0:
-                            return
                 elif deadline.remaining <= 0:  # it was cut short, so its failure means nothing
                     is_stopped = True
                     return
@@ -215,9 +221,15 @@ class OnDemand(Fixpoint[str, Goal]):
                         is_stopped = True
                         return
 
-        self._ended = self._settle(partial(self._agenda, roots), attempt, lambda: is_stopped)
+        agenda = partial(self._agenda, roots)
+        self._ended = self._settle(agenda, attempt, lambda: is_stopped)
+        while self._ended and self.failed and self._drops_sampled(roots, sample):
+            self._ended = self._settle(agenda, attempt, lambda: is_stopped)
+        self._ended &= not self._undecided
         used = {*self._needed_for(roots)}
-        self.postponed = {name for name, _ in self._open_goals(used - {*self._agenda(roots)})}
+        waiting = (used & self._candidates.keys()) - self._hopeful(roots)
+        open_ = self._open_goals(waiting if self._policy.is_hurried else ())
+        self.postponed = {name for name, _ in open_}
         given = (used - self._candidates.keys()) | self.postponed
         proved = self._inductive(used & self._candidates.keys(), given)
         return {*proved} | self.postponed | (used & self.blamed.keys())
@@ -230,7 +242,6 @@ class OnDemand(Fixpoint[str, Goal]):
                 return False
             self._with_reserve.add(goal)
         elif (self.reserve - self.dropped).isdisjoint(false):
-            self._refuted.add(goal.obligation.name)
             return False
         else:
             self.reserve -= false
@@ -246,7 +257,16 @@ class OnDemand(Fixpoint[str, Goal]):
         again = [goal for goal in goals if not names.isdisjoint(self._relevant(goal))]
         self._reopen(again)
         self.failed = [goal.obligation for goal in goals if goal not in again]
-        self._refuted &= {obligation.name for obligation in self.failed}
+
+    def blocked(self, roots: Sequence[str]) -> list[str]:
+        """Return those of some claims that have not failed, but whose proofs use one that has."""
+        hopeful, failing = self._hopeful(roots), self.failing
+        return [name for name in roots if name not in hopeful and name not in failing]
+
+    @property
+    def failing(self) -> set[str]:
+        """The claims that have failed, or were left undecided."""
+        return {obligation.name for obligation in self.failed} | self._undecided
 
     @property
     def has_ended(self) -> bool:
@@ -301,9 +321,19 @@ class OnDemand(Fixpoint[str, Goal]):
         if self._wrong_guesses <= 0:
             self.dropped |= self._further.difference(self._needed_for(roots))
 
-    @property
-    def _is_postponing(self) -> bool:
-        return bool(self._refuted) and self._policy.is_hurried
+    def _drops_sampled(self, roots: Sequence[str], sample: Sample) -> bool:
+        """In a hurried run, drop the assumed candidates that a sample refutes; say if any is."""
+        if not self._policy.is_hurried:
+            return False
+        assumed = (name for name in self._needed_for(roots) if name in self._candidates)
+        # A restatement has to fail at a step, which tells whose fault that is.
+        doubtful = (name for name in assumed if not self._restated.get(name))
+        new = {name for name, _ in self._open_goals(doubtful)} - self._sampled
+        self._sampled |= new
+        false = sample(new) if new else frozenset[str]()
+        self.dropped |= false
+        self._reopen([goal for goal, uses in self._uses.items() if not false.isdisjoint(uses)])
+        return bool(false)
 
     def _is_stuck(self, goals: Sequence[Goal]) -> bool:
         """Whether a quick round is stuck, with too many hard claims to end in a proof."""
@@ -354,21 +384,22 @@ class OnDemand(Fixpoint[str, Goal]):
     def _agenda(self, roots: Sequence[str]) -> list[str]:
         """Return the needed claims and candidates, without those that can be postponed."""
         needed = self._needed_for(roots)
-        if not self._is_postponing:
+        if not self._policy.is_hurried:
             return needed
-        uses = {name: self._used(name) for name in needed}
-        users: dict[str, list[str]] = {name: [] for name in needed}
-        for name, used in uses.items():
-            for other in used:
-                users[other].append(name)
-        blocked = {*reached(self._refuted & uses.keys(), users.__getitem__)}
-        hopeful = {*reached((root for root in roots if root not in blocked), self._used)}
-        return [name for name in needed if name in hopeful or not self._can_wait(name)]
+        claims = [n for n in needed if n not in self._candidates and n not in self._undecided]
+        if any(self._open_goals(claims)):
+            return claims
+        hopeful = self._hopeful(roots)
+        return [name for name in needed if name in hopeful or self._restated.get(name)]
 
-    def _can_wait(self, name: str) -> bool:
-        """Whether a property is a candidate that is not worth trying for blocked claims."""
-        is_doubtful = any(map(self._is_guess, self._goals_of(name)[:1]))
-        return name in self._candidates and not (is_doubtful and self._after_step > 0)
+    def _hopeful(self, roots: Sequence[str]) -> set[str]:
+        """Return the claims whose proofs use none that is `failing`, and what these proofs use."""
+        users: dict[str, list[str]] = {name: [] for name in self._needed_for(roots)}
+        for name in users:
+            for other in self._used(name):
+                users[other].append(name)
+        blocked = {*reached(self.failing & users.keys(), users.__getitem__)}
+        return {*self._needed_for(root for root in roots if root not in blocked)}
 
     def _due(self, needed: Iterable[str]) -> tuple[Pass, list[Goal]]:
         """Return the earliest pass for which goals of some claims wait, and these goals.
@@ -442,7 +473,8 @@ class OnDemand(Fixpoint[str, Goal]):
         else:
             result = self._by_prover(goal, given, due, end)
         if isinstance(result, frozenset):
-            return (result & self._properties).union(goal.given)
+            uses = (result & self._properties).union(goal.given)
+            return uses if uses.isdisjoint(self.dropped) else "fails"  # as after a false assertion
         is_cut = self._may_fail_unconfirmed(goal) or (
             due is not Pass.LIGHT and self._policy.is_hurried
         )
@@ -506,7 +538,7 @@ class OnDemand(Fixpoint[str, Goal]):
         cores: dict[frozenset[str], frozenset[str]] = {}  # their digests, by their names
 
         def attempt(effort: Effort, candidates: Set[str]) -> frozenset[str] | None:
-            usable = (self._properties - self._candidates.keys()) | candidates
+            usable = (self._properties - self._candidates.keys() - self.dropped) | candidates
             without = self._claims - self._light.relevant(goal, usable)
             failed = self._cache.failures(goal.task.digest)
             finding = self._prover.prove(goal.task, effort, (), end, without, failed)

@@ -1,1 +1,1 @@
-"""What a proof tries next. `options.stages` lists the stages, and `state.run` goes through them."""
+"""What a proof tries next. `of_spec` has the table of engines, and `scheduler` runs them."""

@@ -1,4 +1,4 @@
-"""The last stages: missing quorum facts, and inference beside the long search for a bug."""
+"""The last engines: missing quorum facts, inference, and the liveness claims that have waited."""
 
 from __future__ import annotations
 
@@ -17,9 +17,8 @@ from accordant.describe.proofs.infer import exhausted_note
 from accordant.diagnostics import SpecError
 from accordant.frontend import Compiled
 from accordant.heuristics import heuristic
-from accordant.modelcheck.background import Beside, Question
-from accordant.modelcheck.instances.needs import counterexample_sizes
-from accordant.modelcheck.portfolio import Search
+from accordant.modelcheck.background import Beside
+from accordant.options.stages import Stage
 from accordant.pipeline.proof.claims import FIRST_CHECK, decide_claims
 from accordant.pipeline.proof.declarations import extended, keep
 from accordant.pipeline.proof.extended_proof import (
@@ -30,11 +29,11 @@ from accordant.pipeline.proof.extended_proof import (
 )
 from accordant.pipeline.proof.stages.budget import LEAST_SECONDS
 from accordant.pipeline.proof.stages.last_run import earlier_formulas, record
-from accordant.pipeline.proof.stages.searches import with_answers
-from accordant.pipeline.proof.stages.state import SpecState
+from accordant.pipeline.proof.stages.state import SpecState, with_answers
 from accordant.prove.lemmas.declaration import Declaration
 from accordant.prove.observer import Progress
 from accordant.prove.options import VerifyOptions
+from accordant.stopwatch import timed
 from accordant.verdict import TIME_RAN_OUT, Inferred, Reachable, Report, Unknown
 
 if TYPE_CHECKING:
@@ -69,16 +68,10 @@ def quorum_facts(state: SpecState) -> None:
 
 
 def inference(state: SpecState) -> None:
-    """Infer invariants, and search for a bug meanwhile. The first to succeed ends the other."""
-    options, report = state.options, _report(state)
-    unproved = [result for result in report.properties if result.status == "unknown"]
-    is_open = bool(unproved) and report.status not in ("refuted", "vacuous")
-    names = tuple(result.property.name for result in unproved if result.execution is not None)
-    if state.findings.search is not None and names and not state.first_options.claim_search_seconds:
-        begun = Search(state.one.model, begun=state.findings.search)  # the verdicts had none
-        answers = {name: state.not_reached.get(name) or begun.not_reached(name) for name in names}
-        state.report = report = with_answers(report, answers)
-    if not (is_open and state.uses_inferred and options.policy.has_slow_stages):
+    """Infer invariants. If they do not suffice, let the search for a bug continue alone."""
+    report = _report(state)
+    open_ = {result.property.name for result in report.properties if result.status == "unknown"}
+    if not (open_ and state.searches_long) or report.status in ("refuted", "vacuous"):
         return
     if _waiting_liveness(report):
         state.budget = state.budget.with_time_for_liveness()
@@ -86,28 +79,18 @@ def inference(state: SpecState) -> None:
     if seconds < LEAST_SECONDS:
         _note(state, Inferred(facts=report.inferred.facts, reason=TIME_RAN_OUT, out_of_time=True))
         return
-    hints = counterexample_sizes(state.one.model, report.obligations)
-    work = state.budget.long_search
-    question = Question(
-        state.one.model, names, work, hints, options.endless, options.seed, options.jobs
-    )
-    question = replace(question, ahead=state.budget.searched)
     # The search has a moment longer than inference, for its last answers.
     until = Deadline(min(time_left(), state.budget.unreserved_seconds() + LEAST_SECONDS))
-    open_ = {result.property.name for result in unproved}
-    with Beside(question, state.findings.search) as search:
-        if any(result.status == "unknown" for result in report.scenarios):
-            with budget(seconds / 2):
-                work = state.budget.scenario_search
-                state.report = _with_scenarios_again(report, search, state.progress, work)
-            seconds = end.remaining
-        found = _infer(state, search, seconds, open_)
-        if found is not None and not state.is_decided:
-            found = _keep_what_is_proved(state, found)
-            if not state.is_decided:
-                _finish_search(state, search, found, until, open_)
-        if not state.is_decided:
-            state.report = with_answers(_report(state), search.answers)
+    if any(result.status == "unknown" for result in report.scenarios):
+        with budget(seconds / 2):
+            work = state.budget.scenario_search
+            state.report = _with_scenarios_again(report, state.progress, work)
+        seconds = end.remaining
+    found = _infer(state, seconds, open_)
+    if found is not None and not state.is_decided:
+        found = _keep_what_is_proved(state, found)
+        if not state.is_decided and state.search is not None and state.options.search:
+            _finish_search(state, state.search, found, until, open_)
 
 
 def liveness(state: SpecState) -> None:
@@ -164,14 +147,14 @@ def _try(state: SpecState, invariants: Sequence[Declaration], options: VerifyOpt
         state.conclude(report)
 
 
-def _infer(state: SpecState, search: Beside, seconds: float, open_: Set[str]) -> Found | None:
+def _infer(state: SpecState, seconds: float, open_: Set[str]) -> Found | None:
     """Return the best lemmas for some open claims; None if the search has found a bug."""
     one, end = state.one, Deadline(seconds)
     found = None
     # The lemmas of a simplified model may not carry over.
     for simplify in () if _report(state).status == "refuted" else (True, False):
         left = seconds if simplify else end.remaining
-        found = _attempts(one, state.options, search, state.progress, left, open_, simplify)
+        found = _attempts(one, state.options, state.search, state.progress, left, open_, simplify)
         if found is None:
             break
         found = compiling(one, found)
@@ -210,7 +193,8 @@ def _finish_search(
     if found.exhausted and not search.has_ended and left > _NOTICEABLE:
         state.observer.announce(exhausted_note(open_ - {*found.proved}, left))
     state.progress(0, 1, "searching for a counterexample to the unproved properties")
-    search.wait(until.remaining, max(0.0, more))
+    with timed(Stage.SEARCH):
+        search.wait(until.remaining, max(0.0, more))
     if found.exhausted and not search.has_ended and until.remaining > 0:
         known = _report(state).inferred
         known = structs.replace(
@@ -238,9 +222,7 @@ def compiling(one: Compiled, found: Found) -> Found:
     return found
 
 
-def _with_scenarios_again(
-    report: Report, search: Beside, progress: Progress, work: float
-) -> Report:
+def _with_scenarios_again(report: Report, progress: Progress, work: float) -> Report:
     """Give more work to undecided scenarios that expect the violation of an open claim."""
     from accordant.modelcheck.scenarios.check import decide, is_late
 
@@ -252,9 +234,7 @@ def _with_scenarios_again(
         if share <= FIRST_CHECK:
             continue
         progress(0, 1, f"checking scenario {scenario.name}")
-        results[i] = (
-            search.unless_found(partial(decide, report.model, scenario, share)) or results[i]
-        )
+        results[i] = decide(report.model, scenario, share)
         if isinstance(verdict := results[i].verdict, Reachable):
             report = with_answers(report, {verdict.name: verdict})
             break
@@ -264,7 +244,7 @@ def _with_scenarios_again(
 def _attempts(
     one: Compiled,
     options: VerifyOptions,
-    search: Beside,
+    search: Beside | None,
     progress: Progress,
     seconds: float,
     wanted: Set[str],
@@ -285,7 +265,7 @@ def _attempts(
         if best is None or best.complete or wanted <= {*best.proved}:
             break
         if (
-            search.has_ended
+            (search is None or search.has_ended)
             or best.stalled
             or work > _RETRY_PATIENCE * patience_for(options.timeout)
             or deadline.remaining < first
@@ -304,13 +284,14 @@ def _attempts(
 def find_beside(
     one: Compiled,
     options: VerifyOptions,
-    search: Beside,
+    search: Beside | None,
     progress: Progress,
     seconds: float,
     simplify: bool = False,
 ) -> Found | None:
     """Infer invariants; return None as soon as `search` has a counterexample."""
-    return search.unless_found(lambda: _find(one, options, progress, seconds, simplify))
+    find = partial(_find, one, options, progress, seconds, simplify)
+    return find() if search is None else search.unless_found(find)
 
 
 def _find(

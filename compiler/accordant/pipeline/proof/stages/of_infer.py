@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import dataclasses
 import os
-from collections.abc import Callable, Mapping
+from collections.abc import Sequence
 from dataclasses import dataclass, field
 from functools import partial
 from typing import Final
@@ -22,8 +22,8 @@ from accordant.pipeline.proof.extended_proof import decide_with_derived
 from accordant.pipeline.proof.stages.budget import Budget
 from accordant.pipeline.proof.stages.inference import compiling
 from accordant.pipeline.proof.stages.of_spec import prove_without_inference
+from accordant.pipeline.proof.stages.scheduler import Engine, ProofState, run
 from accordant.pipeline.proof.stages.selection import select
-from accordant.pipeline.proof.stages.state import ProofState, run
 from accordant.prove.lemmas.declaration import text_of
 from accordant.prove.observer import Observer, Progress
 from accordant.prove.options import VerifyOptions
@@ -48,7 +48,7 @@ def invariants_of(
     state = _State(
         options=options, observer=Observer(progress), budget=budget, one=one, seed=seed, end=end
     )
-    run(_STAGES, state)
+    run(_ENGINES, state)
     return state.found
 
 
@@ -96,11 +96,11 @@ def _without_needless_facts(state: _State, found: Found) -> Found:
     return dataclasses.replace(found, invariants=())
 
 
-_STAGES: Final[Mapping[Stage, Callable[[_State], None]]] = {
-    Stage.CACHED: _cached_lemmas,
-    Stage.DERIVED: _derived_lemmas,
-    Stage.INFERENCE: _inference,
-}
+_ENGINES: Final[Sequence[Engine[_State]]] = (
+    Engine(Stage.CACHED, _cached_lemmas),
+    Engine(Stage.DERIVED, _derived_lemmas),
+    Engine(Stage.INFERENCE, _inference),
+)
 
 
 def _check(state: _State, found: Found) -> None:

@@ -6,9 +6,9 @@ so no stage that finds them is trusted.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+import math
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
-from functools import partial
 from typing import Final
 
 from msgspec import structs
@@ -30,27 +30,40 @@ from accordant.pipeline.proof.stages import (
     written,
 )
 from accordant.pipeline.proof.stages.budget import Budget
-from accordant.pipeline.proof.stages.state import SpecState, Verdicts, run
+from accordant.pipeline.proof.stages.scheduler import Engine, run
+from accordant.pipeline.proof.stages.state import SpecState, Verdicts, with_answers
 from accordant.prove.observer import NOBODY, Observer
 from accordant.prove.options import VerifyOptions
 from accordant.verdict import TIME_RAN_OUT, Inferred, Obligation, Report
 
-STAGES: Final[Mapping[Stage, Callable[[SpecState], None]]] = {
-    Stage.CACHED: guesses.cached_lemmas,
-    Stage.WRITTEN: written.written_proof,
-    Stage.LAST_RUN: guesses.last_lemmas,
-    Stage.FIRST_SEARCH: searches.first_search,
-    Stage.DERIVED: written.derived_lemmas,
-    Stage.SECOND_SEARCH: partial(searches.later_search, Stage.SECOND_SEARCH),
-    Stage.FIRST_INFERENCE: guesses.first_inference,
-    Stage.DEEP_SEARCH: partial(searches.later_search, Stage.DEEP_SEARCH),
-    Stage.SMALL_INSTANCES: searches.last_search,
-    Stage.VERDICTS: written.verdicts,
-    Stage.QUORUM_FACTS: inference.quorum_facts,
-    Stage.INFERENCE: inference.inference,
-    Stage.PAST_INVARIANTS: past_invariants.search_open_claims,
-    Stage.LIVENESS: inference.liveness,
-}
+
+def _first_look(state: SpecState) -> float:
+    return state.budget.looks(state.one.model)[0]
+
+
+def _whole_look(state: SpecState) -> float:
+    return state.question.look
+
+
+def _deep_search(state: SpecState) -> float:
+    return state.question.head_start if state.open_claims else 0.0
+
+
+ENGINES: Final[Sequence[Engine[SpecState]]] = (
+    Engine(Stage.CACHED, guesses.cached_lemmas),
+    Engine(Stage.WRITTEN, written.written_proof),
+    Engine(Stage.LAST_RUN, guesses.last_lemmas),
+    Engine(Stage.SCENARIOS, searches.scenarios, weight=4.0),
+    Engine(Stage.DERIVED, written.derived_lemmas, weight=0.5, start=_first_look),
+    Engine(Stage.FIRST_INFERENCE, guesses.first_inference, weight=math.inf, start=_whole_look),
+    Engine(Stage.STUCK_RUNS, searches.stuck_runs, weight=2.0, start=_deep_search),
+    Engine(Stage.VERDICTS, written.verdicts, weight=0.5, start=_deep_search, reports=True),
+    Engine(Stage.QUORUM_FACTS, inference.quorum_facts),
+    Engine(Stage.INFERENCE, inference.inference),
+    Engine(Stage.PAST_INVARIANTS, past_invariants.search_open_claims, reports=True),
+    Engine(Stage.LIVENESS, inference.liveness, weight=4.0),
+)
+"""Lemmas and failing steps take much time that counts as no work, so these engines weigh less."""
 
 
 def first_state(
@@ -77,8 +90,18 @@ def first_state(
     )
 
 
+def _take_last_answers(state: SpecState) -> None:
+    """Put into the report how far the search has come."""
+    if state.search is not None and state.report is not None and not state.is_decided:
+        if state.search.has_found:
+            state.report = with_answers(state.report, {e.name: e for e in state.search.executions})
+        elif state.options.search:
+            state.report = with_answers(state.report, state.search.answers)
+
+
 def final_report(state: SpecState) -> Report:
     """Return the report after the last stage, and pass on the verdicts that were held back."""
+    _take_last_answers(state)
     report = state.report
     assert report is not None  # the stage of the verdicts cannot be skipped
     last_run.record_failures(state.one, state.options.cache, report)
@@ -112,7 +135,7 @@ def prove_without_inference(
     def decide(model: Model, inner: VerifyOptions, observer: Observer) -> Report:
         inner = replace(inner, skipped=inner.skipped | {Stage.QUORUM_FACTS})
         state = first_state(replace(one, model=model), inner, observer)
-        run(STAGES, state)
+        run(ENGINES, state)
         return final_report(state)
 
     return with_objects(one.model, options, observer, decide)

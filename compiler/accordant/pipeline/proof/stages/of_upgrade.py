@@ -12,7 +12,7 @@ checked. If the composition has payloads, all but inference is first tried with 
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping, Sequence, Set
+from collections.abc import Iterator, Mapping, Sequence, Set
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import cached_property
@@ -40,7 +40,7 @@ from accordant.options.stages import Stage
 from accordant.pipeline.proof.declarations import keep, stored
 from accordant.pipeline.proof.stages.budget import Budget
 from accordant.pipeline.proof.stages.inference import find_beside
-from accordant.pipeline.proof.stages.state import ProofState, run
+from accordant.pipeline.proof.stages.scheduler import Engine, ProofState, run
 from accordant.prove.lemmas.declaration import Declaration, text_of
 from accordant.prove.lemmas.houdini import Filtered, Houdini
 from accordant.prove.observer import Observer, Progress
@@ -221,7 +221,7 @@ class _Proof(ProofState):
         self.budget = Budget(self.options, seconds)
         self.is_decided = self.findings.has_violation
         self._starts = {}
-        run(_STAGES, self)
+        run(_ENGINES, self)
         if self.is_decided or self._opaque:
             return self._verdict
         return self.unknown("no inductive invariant and no counterexample was found")
@@ -297,6 +297,9 @@ class _Proof(ProofState):
         """Infer further lemmas, beside the long search."""
         if self._opaque:
             return
+        if self.search is not None and self.search.has_found:
+            self._conclude(self._searched(self.search))
+            return
         losses, starts = self._own_losses, self._starts
         keeping = forgetting(_only(self._composed.model, self._required), self._stops, losses[0])
         if len(starts) > 1 and self._short_search(keeping) is not None:
@@ -306,7 +309,7 @@ class _Proof(ProofState):
 
     def first_search(self) -> None:
         """Search on the evaluator, once."""
-        if self._has_looked or Stage.FIRST_SEARCH in self.options.skipped:
+        if self._has_looked or Stage.SEARCH in self.options.skipped:
             return
         self._has_looked = True
         if (found := self._first_look()) is not None:
@@ -433,18 +436,20 @@ class _Proof(ProofState):
         claims = [*self._required, *(c.name for a in real.actions for c in a.assertions)]
         names = [name for name in dict.fromkeys((*suspects, *sorted(claims))) if name in claims]
         work, jobs = self.options.search_seconds, self.options.jobs
-        with Beside(Question(real, tuple(names), work, jobs=jobs), self._begun) as search:
-            for lost, start in starts.items():
-                if seconds >= 1 and not search.has_found:
-                    found = self._completed(start, lost, search, seconds / len(starts))
-                    if found is not None:
-                        return self._proved(_with(found))
-            self.progress(0, 1, "searching for a counterexample")
-            while time_left() > 0 and not search.has_ended:
-                search.wait(0.2)
-            for answer in search.answers.values():
-                if isinstance(answer, Reachable):
-                    return self.refuted(confirmed(real, answer))
+        self.search = search = Beside(Question(real, tuple(names), work, jobs=jobs), self._begun)
+        for lost, start in starts.items():
+            if seconds >= 1 and not search.has_found:
+                found = self._completed(start, lost, search, seconds / len(starts))
+                if found is not None:
+                    return self._proved(_with(found))
+        return self._searched(search)
+
+    def _searched(self, search: Beside) -> Attempt:
+        """Return the verdict at the end of the long search."""
+        self.progress(0, 1, "searching for a counterexample")
+        search.wait(time_left())
+        if found := search.executions:
+            return self.refuted(found[0])
         if time_left() <= 0:
             raise OutOfTime
         self._notes.append("An `upgrade invariant` in the new spec can supply a missing lemma.")
@@ -488,15 +493,15 @@ class _Proof(ProofState):
         return Attempt(self._composed, False, how, execution)
 
 
-_STAGES: Final[Mapping[Stage, Callable[[_Proof], None]]] = {
-    Stage.WRITTEN: _Proof.written_proof,
-    Stage.LAST_RUN: _Proof.last_lemmas,
-    Stage.FIRST_SEARCH: _Proof.first_search,
-    Stage.DERIVED: _Proof.derived_lemmas,
-    Stage.SECOND_SEARCH: _Proof.second_search,
-    Stage.VERDICTS: _Proof.verdicts,
-    Stage.INFERENCE: _Proof.inference,
-}
+_ENGINES: Final[Sequence[Engine[_Proof]]] = (
+    Engine(Stage.WRITTEN, _Proof.written_proof),
+    Engine(Stage.LAST_RUN, _Proof.last_lemmas),
+    Engine(Stage.SEARCH, _Proof.first_search),
+    Engine(Stage.DERIVED, _Proof.derived_lemmas),
+    Engine(Stage.SEARCH, _Proof.second_search),
+    Engine(Stage.VERDICTS, _Proof.verdicts),
+    Engine(Stage.INFERENCE, _Proof.inference, reports=True),
+)
 
 
 def _needs_old_lemmas(composed: Composed) -> bool:

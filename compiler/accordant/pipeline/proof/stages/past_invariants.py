@@ -7,22 +7,24 @@ no failing step shows in which instances to search. Without the unproved invaria
 from __future__ import annotations
 
 from collections.abc import Sequence
-from contextlib import closing
 from dataclasses import replace
 
 from msgspec import structs
 
-from accordant.deadline import budget
+from accordant.deadline import budget, time_left
 from accordant.model.claims import supporting_claims
+from accordant.modelcheck.background import Beside
 from accordant.modelcheck.instances.needs import Needs, counterexample_sizes
 from accordant.options.stages import Stage
 from accordant.pipeline.proof.claims import try_claims
 from accordant.pipeline.proof.induction import Obstacle
-from accordant.pipeline.proof.stages.searches import with_answers
-from accordant.pipeline.proof.stages.state import SpecState
+from accordant.pipeline.proof.stages.state import SpecState, with_answers
 from accordant.prove.effort.policy import Until
 from accordant.prove.observer import Observer
 from accordant.verdict import NotReached, Reachable, Report
+
+_WORK = 4.0
+"""The work after the deep search: enough to compile about four small instances."""
 
 
 def search_open_claims(state: SpecState) -> None:
@@ -67,22 +69,11 @@ def _without_unproved_invariants(
 def _answers(
     state: SpecState, names: Sequence[str], hints: tuple[Needs, ...]
 ) -> dict[str, Reachable | NotReached]:
-    """Run the searches that precede inference.
-
-    No proof can end the long search here, so it follows only if the user has set its work.
-    """
-    from accordant.modelcheck.portfolio import Search, SearchOptions
-    from accordant.modelcheck.shallow import SHORTER
-
-    model, options, limits = state.one.model, state.options, state.budget
-    state.progress(0, 1, "searching for a counterexample to the claims that are still open")
-    search = Search(model, SearchOptions(shorter=SHORTER, seed=options.seed), hints)
-    found = [*search.shallow_violations(names, limits.shallow_search(model))]
-    found = found or [*search.deep_violations(names, limits.deep_search(model))]
-    found = found or [*search.small_violations(names, limits.small_instances(search.model))]
-    if not (found or options.endless) and state.uses_inferred:  # otherwise the verdicts had it
-        with closing(search.turns(names, options.search_seconds)) as turns:
-            found = [*filter(None, turns)]
-    answers: dict[str, Reachable | NotReached] = {name: search.not_reached(name) for name in names}
-    answers.update((execution.name, execution) for execution in found)
-    return answers
+    """No proof can end the long search here, so it follows only if the user has set its work."""
+    options = state.options
+    is_long = not options.endless and state.uses_inferred  # otherwise the verdicts had it
+    work = options.search_seconds if is_long else min(options.search_seconds, _WORK)
+    question = replace(state.question, names=tuple(names), work=work, hints=hints)
+    with Beside(replace(question, jobs=1, begins_deep=True)) as search:
+        search.wait(time_left())
+        return search.answers

@@ -9,12 +9,14 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Mapping, Sequence, Set
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
+from typing import Final
 
 from msgspec import structs
 
 from accordant.deadline import Deadline, OutOfTime
 from accordant.diagnostics import Span
 from accordant.frontend import Compiled, abstracted
+from accordant.heuristics import heuristic
 from accordant.inference.derived.candidate import Candidate, Kind
 from accordant.inference.derived.derivation import first_candidates, further, supporting
 from accordant.inference.derived.flow import Flow
@@ -24,6 +26,7 @@ from accordant.inference.derived.stating import declarations
 from accordant.model.claims import assertions_of, selects_all
 from accordant.model.system import Model, Property
 from accordant.model.term import FALSE, Term, symbols_of
+from accordant.modelcheck.novelty.search import NoveltySearch
 from accordant.options.stages import Stage
 from accordant.pipeline.proof.declarations import with_those_that_compile
 from accordant.pipeline.proof.loop_lemmas import of_loops
@@ -32,12 +35,20 @@ from accordant.pipeline.proof.stages.budget import Budget
 from accordant.pipeline.proof.stages.failing_states import FailingStates
 from accordant.prove.findings import DerivedLemmas, Findings, Unsettled
 from accordant.prove.lemmas.declaration import Declaration
-from accordant.prove.lemmas.on_demand import Examine, OnDemand
+from accordant.prove.lemmas.on_demand import Examine, OnDemand, Sample
 from accordant.prove.lemmas.spec_names import spec_words
 from accordant.prove.observer import NOBODY, Observer
 from accordant.prove.options import VerifyOptions
 from accordant.prove.quorums.facts import prove_facts, usable
+from accordant.stopwatch import timed
 from accordant.verdict import Obligation
+
+_SAMPLING: Final = 0.1
+"""The work of the walks that test some candidates."""
+
+_WITHOUT_FAILING: Final = 0.5, 20.0
+"""The work for proofs that do without a failing invariant, in a hurried run and in another. Those
+of an earlier run are in the cache, and cost none."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -70,13 +81,15 @@ def select(
     *,
     optional: Sequence[str] = (),
     earlier: Sequence[Declaration] = (),
+    false: Set[str] = frozenset(),
     between_attempts: Callable[[bool, bool], None] = lambda has_failed, is_excluded: None,
 ) -> Selected:
     """Return the lemmas that the claims use. They are proved, unless they are postponed.
 
     The `optional` invariants of the spec stay in its model only where no derived lemma will do.
     The `earlier` invariants, of another version of the spec, are candidates too. The facts among
-    them must be proved; they are kept if any of these invariants is. `between_attempts` is called
+    them must be proved; they are kept if any of these invariants is. The `false` invariants are
+    neither used nor tried. `between_attempts` is called
     before each attempt at an obligation. It is told whether one of a claim has failed, and whether
     candidates may exclude the steps that are known to fail without them.
     """
@@ -96,6 +109,7 @@ def select(
         return Selected(one, known=DerivedLemmas(unsettled=Unsettled((unknown,))), cut_short=True)
     findings = findings or Findings()
     selector = _Selector(one, required, options, observer, findings, deadline, between_attempts)
+    selector.false = false
     offers = selector.offers_of(found, earlier)
     if not offers.lemmas:
         return Selected(one)
@@ -140,6 +154,8 @@ class _Selector:
         self._optional = [p.name for p in one.model.properties if p not in required.properties]
         self._abstract = abstracted(one.protocol, one.model)
         self._last: OnDemand | None = None
+        self.false: Set[str] = frozenset()
+        self._sample: Sample = lambda names: frozenset()
         self._needed: set[str] = set()
         self._examine: Examine = lambda obligation, assumed: None
 
@@ -169,6 +185,14 @@ class _Selector:
             self._between_attempts(True, False)
             return false
 
+        search = NoveltySearch(model, seed=self._options.seed)
+
+        def sample(names: Set[str]) -> Set[str]:
+            with timed("samples"), heuristic("the sampling of derived lemmas"):
+                return search.false_in_walks(names, _SAMPLING)
+            return frozenset()
+
+        self._sample = sample
         selection = self._selection(model, offers, reserve)
         if self._last is not None:
             selection.resume(self._last)
@@ -182,7 +206,7 @@ class _Selector:
             self._between_attempts(False, selection.may_exclude_suspects)
             self._progress(0, 1, activity)
 
-        return selection.select(roots, self._deadline, advance, self._examine)
+        return selection.select(roots, self._deadline, advance, self._examine, self._sample)
 
     def _abstraction(self, offers: _Offers) -> Model | None:
         """Return the model with opaque payloads, without the terms that read a payload."""
@@ -198,18 +222,41 @@ class _Selector:
         )
         return abstracted(spec.protocol, structs.replace(spec.model, properties=kept))
 
-    def _selection(self, model: Model, offers: _Offers, reserve: Set[str]) -> OnDemand:
+    def _selection(
+        self, model: Model, offers: _Offers, reserve: Set[str], optional: Sequence[str] = ()
+    ) -> OnDemand:
         facts = usable(model, prove_facts(model, self._options.cache))
-        return OnDemand(
+        selection = OnDemand(
             model,
             facts,
-            offers.order,
+            [*optional, *offers.order],
             offers.groups,
             self._options,
             self._findings,
             offers.restated,
             reserve,
         )
+        selection.dropped |= self.false
+        return selection
+
+    def _without_failing(self, offers: _Offers, selection: OnDemand) -> set[str]:
+        """Return the lemmas that prove claims without the failing invariants that block them.
+
+        An unsat core prefers what is written, so a further invariant could displace such a proof.
+        """
+        model, failing = offers.spec.model, selection.failing
+        safety = {claim.name for claim in model.properties if claim.kind == "safety"}
+        if not (blocked := [name for name in selection.blocked(self._roots) if name in safety]):
+            return set()
+        stated = (claim.name for claim in model.properties if claim.name in self._roots)
+        optional = [name for name in stated if name not in failing]
+        again = self._selection(model, offers, frozenset(), optional)
+        again.resume(selection)
+        again.dropped |= selection.dropped | selection.blamed.keys() | failing
+        work = _WITHOUT_FAILING[0 if self._options.policy.is_hurried else 1]
+        proved = again.select(blocked, self._deadline.after_work(work), lambda activity: None)
+        has_helped = not again.failing and not proved.isdisjoint(blocked)
+        return proved.intersection(offers.order) if has_helped else set()
 
     def result(self, offers: _Offers, selection: OnDemand) -> Selected:
         """Return the spec with the lemmas that the last selection needs."""
@@ -222,6 +269,8 @@ class _Selector:
             needed = self._run(selection, [*broken, *self._roots]) | broken.keys()
         spans = {outline.waiting: outline.span for outline in own.outlines}
         broken |= {name: spans[claim] for name, claim in selection.blamed.items()}
+        proved = self._without_failing(offers, selection)
+        needed |= proved
         if not needed.isdisjoint(offers.earlier):
             needed |= offers.facts
         properties = offers.spec.model.properties
@@ -232,7 +281,7 @@ class _Selector:
             frozenset(obligation.key for obligation in selection.failed),
         )
         known = DerivedLemmas(
-            postponed=frozenset(selection.postponed),
+            postponed=frozenset(selection.postponed - proved),
             likely=tuple(claim for claim in properties if claim.name in likely - selection.reserve),
             unsettled=None if selection.has_ended else unsettled,
         )

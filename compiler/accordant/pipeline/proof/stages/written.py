@@ -3,18 +3,23 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from typing import TYPE_CHECKING
 
 from msgspec import structs
 
-from accordant.model.claims import selects_all
+from accordant.model.claims import selects_all, supporting_claims
 from accordant.options.stages import Stage
 from accordant.pipeline.proof.declarations import DERIVED, compiled_with, keep, remembered, terms_of
 from accordant.pipeline.proof.extended_proof import decide_with_derived, is_proved, try_with_derived
-from accordant.pipeline.proof.stages import guesses, last_run, searches
+from accordant.pipeline.proof.stages import guesses, last_run
 from accordant.pipeline.proof.stages.state import SpecState
 from accordant.prove.effort.policy import Until
 from accordant.prove.lemmas.declaration import Declaration
+from accordant.prove.observer import Observer
 from accordant.verdict import Report
+
+if TYPE_CHECKING:
+    from accordant.pipeline.proof.stages.selection import Selected
 
 _TOO_LARGE = "No lemmas were derived from the code, which is too large for that analysis."
 
@@ -35,38 +40,38 @@ def written_proof(state: SpecState) -> None:
     until = Until.FAILURE if lemmas else options.policy.written_proof_until
     if until is Until.OPEN and Stage.DERIVED in options.skipped:
         until = Until.HARD  # nothing follows that could prove what the first attempts leave open
-    found = None
-    with searches.with_early_search(state):
-        found = try_with_derived(spec, lemmas, options, state.reporting, state.findings, until)
+    found = try_with_derived(spec, lemmas, options, state.reporting, state.findings, until)
     if isinstance(found, Report):
         _conclude(state, found, lemmas, is_inferred=False)
-    elif found is not None and found.step is not None:
-        state.failure = found.step
+    elif found.step is not None:
+        state.failure, state.has_failed = found.step, True
         state.findings.suspects |= {found.step.obligation.key}
         state.observer.step(spec.model, found.step)
 
 
 def derived_lemmas(state: SpecState) -> None:
-    """Select among the derived lemmas, and among the inferred ones of the last run.
-
-    If that takes long, the first pass of the search may find a bug, which ends the selection.
-    """
+    """Select among the derived lemmas, and among the inferred ones of the last run."""
     if not state.needs_lemmas:
         return
-    from accordant.pipeline.proof.stages import first_pass, selection
+    from accordant.pipeline.proof.stages import selection
 
-    with first_pass.beside_selection(state) as search:
-        state.selected = selection.select(
-            state.one,
-            state.first_options,
-            state.observer,
-            state.findings,
-            earlier=guesses.earlier_lemmas(state),
-            between_attempts=search.between_attempts,
-        )
-    if state.findings.has_violation:
-        state.selected = None  # the report is the same, whichever process was faster
-    elif (chosen := state.selected) is not None and chosen.suffice and chosen.earlier:
+    has_failed_again = False
+
+    def between_attempts(has_failed: bool, is_excluded: bool) -> None:
+        nonlocal has_failed_again
+        has_failed_again |= has_failed
+        state.has_failed = has_failed_again or (state.failure is not None and not is_excluded)
+
+    state.selected = chosen = selection.select(
+        state.one,
+        state.first_options,
+        state.observer,
+        state.findings,
+        earlier=guesses.earlier_lemmas(state),
+        between_attempts=between_attempts,
+    )
+    state.has_failed = not chosen.suffice
+    if chosen.suffice and chosen.earlier:
         guesses.try_inferred(state, chosen.lemmas)
 
 
@@ -74,7 +79,8 @@ def verdicts(state: SpecState) -> None:
     """Verify the spec with the selected lemmas."""
     if state.report is not None:
         return
-    chosen, options = state.selected, state.first_options
+    options = state.first_options
+    chosen = state.selected or _past_false_invariants(state)
     # A known execution lacks the histories that a lemma may have added to the model.
     if chosen is None or (
         state.findings.has_violation and chosen.spec.model.symbols != state.one.model.symbols
@@ -100,6 +106,23 @@ def verdicts(state: SpecState) -> None:
     _conclude(state, report, chosen.lemmas, is_inferred=bool(chosen.earlier))
     if state.is_decided and not options.only and not chosen.earlier:
         keep(state.one.model, chosen.lemmas, options.cache, DERIVED)
+
+
+def _past_false_invariants(state: SpecState) -> Selected | None:
+    """Select lemmas if only invariants are refuted, since the other claims may not need those."""
+    model, false = state.one.model, {one.name for one in state.findings.executions}
+    supporting = supporting_claims(model)
+    has_others = any(claim.name not in supporting for claim in model.properties)
+    is_wanted = state.options.search and Stage.DERIVED not in state.options.skipped
+    if not (is_wanted and false and false <= supporting and has_others):
+        return None
+    from accordant.pipeline.proof.stages.selection import select
+
+    earlier, options = guesses.earlier_lemmas(state), state.first_options
+    chosen = select(
+        state.one, options, Observer(state.progress), state.findings, earlier=earlier, false=false
+    )
+    return chosen if chosen.suffice else None
 
 
 def _conclude(

@@ -1,0 +1,170 @@
+"""The one loop of a proof, which shares the work between its engines and the search for a bug.
+
+The engines of a table run in its order, since each builds on what the earlier ones have left in the
+state. The search runs beside them all: whenever an engine has counted some work, the search gets
+what the table owes it. Work steers, and time only ends, so the turns are the same on any machine.
+
+Leaving out an engine can only leave a claim undecided. Whatever one finds is a hint, and every
+verdict comes from `decide_claims`, from `Houdini` on the whole model, or from a replayed execution.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager, nullcontext
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING, Final, Generic, TypeVar
+
+from accordant.deadline import meter, time_left, uncounted
+from accordant.heuristics import heuristic
+from accordant.options.stages import Stage
+from accordant.pipeline.proof.stages.budget import Budget
+from accordant.prove.findings import Findings
+from accordant.prove.observer import Observer, Progress
+from accordant.prove.options import VerifyOptions
+from accordant.stopwatch import timed
+
+if TYPE_CHECKING:
+    from accordant.modelcheck.background import Beside
+
+_SLICE: Final = 0.25
+"""The work of an engine between two chances of the search."""
+
+_LEAST_TURN: Final = 0.1
+"""The least work of a turn of the search. It gets that much at its first chance."""
+
+_PROMISING: Final = 50.0
+"""The weight of any engine while nothing suggests a bug."""
+
+_WAITING: Final = 1 / 3
+"""The share of the time that is left for which an engine waits for its start."""
+
+
+@dataclass(kw_only=True)
+class ProofState:
+    """What all proofs have. No engine changes the `options` or the `observer`."""
+
+    options: VerifyOptions
+    observer: Observer
+    budget: Budget
+    findings: Findings = field(default_factory=Findings)
+    is_decided: bool = False
+    search: Beside | None = None
+
+    @property
+    def progress(self) -> Progress:
+        """Who is told what the engine does."""
+        return self.observer.progress
+
+    @property
+    def looks_wrong(self) -> bool:
+        """Whether a failing step suggests a bug, so that the search gets its whole share."""
+        return True
+
+    @property
+    def shares_work(self) -> bool:
+        """Whether the search runs beside the present engine, and not only before its start."""
+        return True
+
+    def exchange(self) -> None:
+        """Take what the search has found, and tell it which claims are open."""
+
+
+_State = TypeVar("_State", bound=ProofState)
+
+
+@dataclass(frozen=True, slots=True)
+class Engine(Generic[_State]):
+    """A row of a table: a function that changes the state, or does nothing if it does not apply.
+
+    `start`: the work that the search must have had before it begins. `weight`: its work for each
+    unit of the search's. A violation ends it; one that `reports` then begins again.
+    """
+
+    stage: Stage
+    run: Callable[[_State], None]
+    weight: float = 1.0
+    start: Callable[[_State], float] = lambda state: 0.0
+    reports: bool = False
+
+
+class _Refuted(BaseException):
+    """Unwinds an engine, since the search of a proof has found a violation."""
+
+
+def run(table: Sequence[Engine[_State]], state: _State) -> None:
+    """Run the engines that are not skipped, until the proof is decided."""
+    share = _Share(state)
+    try:
+        for engine in table:
+            if engine.stage not in state.options.skipped and not state.is_decided:
+                share.wait_for(engine.start(state))
+                is_optional = engine.stage not in (Stage.WRITTEN, Stage.VERDICTS)
+                guard = heuristic(f"the stage {engine.stage}") if is_optional else nullcontext()
+                with timed(engine.stage), guard:
+                    _run(engine, state, share)
+    finally:
+        if state.search is not None:
+            state.search.close()
+
+
+def _run(engine: Engine[_State], state: _State, share: _Share) -> None:
+    if not state.findings.has_violation:
+        try:
+            with share.beside(engine.weight):
+                engine.run(state)
+        except _Refuted as refuted:
+            if refuted.args[0] is not share:  # this proof is a part of another's engine
+                raise
+            state.exchange()
+        else:
+            return
+    if engine.reports:
+        engine.run(state)
+
+
+class _Share:
+    """The work that is due to the search of one proof."""
+
+    def __init__(self, state: ProofState) -> None:
+        self._state = state
+        self._due = _LEAST_TURN
+
+    def wait_for(self, work: float) -> None:
+        """Let the search continue until it has had so much work in all."""
+        state = self._state
+        state.exchange()
+        if (search := state.search) is not None and search.is_wanted and search.work < work:
+            with timed(Stage.SEARCH):
+                search.wait(_WAITING * min(state.options.timeout, time_left()), work - search.work)
+            self._due = max(self._due, work)
+            state.exchange()
+
+    @contextmanager
+    def beside(self, weight: float) -> Iterator[None]:
+        """Give the search its turns wherever the body counts work. A violation ends the body."""
+        own, state = meter(), self._state
+        if own.due < math.inf:  # it is itself a search that takes turns
+            yield
+            return
+        earlier, counted = own.pause, own.done
+
+        def pause() -> None:
+            nonlocal counted
+            work, counted, own.due = own.done - counted, own.done, own.done + _SLICE
+            search = state.search
+            if search is None or not search.is_wanted or not state.shares_work:
+                return
+            self._due += work / (weight if state.looks_wrong else _PROMISING)
+            if search.has_found or self._due - search.work >= _LEAST_TURN:
+                with uncounted(), timed(Stage.SEARCH):
+                    search.catch_up(self._due)
+            if search.has_found:
+                raise _Refuted(self)
+
+        own.due, own.pause = own.done + _SLICE, pause
+        try:
+            yield
+        finally:
+            own.due, own.pause = math.inf, earlier

@@ -1,0 +1,144 @@
+"""The search for a bug keeps its share of the work, whatever the proof is doing."""
+
+import math
+from dataclasses import dataclass
+
+import accordant
+import pytest
+from accordant.deadline import meter, spend
+from accordant.options.stages import Stage
+from accordant.pipeline.proof.stages.budget import Budget
+from accordant.pipeline.proof.stages.of_spec import ENGINES, first_state
+from accordant.pipeline.proof.stages.scheduler import Engine, ProofState, run
+from accordant.prove.effort import quick_round
+from accordant.prove.observer import NOBODY
+from accordant.prove.options import VerifyOptions
+
+from tests.compiling import compile_text
+
+RIGHT = """protocol Relay
+request Begin
+message Go
+role Node never crashes:
+    begun: bool
+    heard: bool
+    on request Begin:
+        begun := true
+        broadcast Go to Node
+    on Go: heard := true
+safety caused: forall n: Node: n.heard implies exists m: Node: m.begun
+"""
+WRONG = RIGHT.replace("exists m: Node: m.begun", "n.begun")
+
+
+@dataclass
+class CountingSearch:
+    """Finds a bug once it has had the work that is `needed`."""
+
+    needed: float = math.inf
+    work: float = 0.0
+    is_wanted: bool = True
+
+    @property
+    def has_found(self):
+        return self.work >= self.needed
+
+    def catch_up(self, work):
+        spend(work - self.work)
+        self.work = work
+
+    def wait(self, seconds, work):
+        self.catch_up(self.work + work)
+
+    def close(self):
+        self.is_wanted = False
+
+
+def state_with(search):
+    options = VerifyOptions()
+    return ProofState(options=options, observer=NOBODY, budget=Budget(options), search=search)
+
+
+def working(units):
+    def engine(state):
+        for _ in range(4 * units):
+            spend(0.25)
+
+    return engine
+
+
+@pytest.mark.parametrize("weight", [0.5, 1.0, 4.0])
+def test_the_search_gets_the_share_that_the_weights_give_it(weight):
+    search, before = CountingSearch(), meter().done
+    table = [Engine(Stage.DERIVED, working(8), weight), Engine(Stage.INFERENCE, working(8))]
+    run(table, state_with(search))
+    assert search.work == pytest.approx(8 / weight + 8, abs=0.25)
+    assert meter().done - before == 16  # so it counts against no limit of an engine
+    assert not search.is_wanted
+
+
+def test_an_engine_waits_for_its_start():
+    search, seen = CountingSearch(), []
+    engine = Engine(Stage.VERDICTS, lambda state: seen.append(search.work), start=lambda _: 3.0)
+    run([engine], state_with(search))
+    assert seen == [3.0]
+
+
+def test_a_bug_ends_only_the_proof_whose_search_has_found_it():
+    def outer(state):
+        run([Engine(Stage.DERIVED, working(100))], state_with(None))
+        pytest.fail("the inner proof has hidden the bug")
+
+    search = CountingSearch(needed=2.0)
+    run([Engine(Stage.INFERENCE, outer)], state_with(search))
+    assert 2.0 <= search.work < 3.0
+
+
+def test_a_bug_is_found_while_the_solver_is_busy():
+    state = first_state(compile_text(WRONG), VerifyOptions(), infer_seconds=60)
+    verdicts = next(engine for engine in ENGINES if engine.stage is Stage.VERDICTS)
+    run([Engine(Stage.WRITTEN, working(10**9)), verdicts], state)
+    assert state.report.status == "refuted"
+
+
+@pytest.mark.parametrize(
+    ("text", "status"), [(RIGHT, "proved"), (WRONG, "refuted")], ids=["right", "wrong"]
+)
+def test_one_job_and_two_give_the_same_verdicts(tmp_path, text, status):
+    (path := tmp_path / "spec.accord").write_text(text)
+    alone, beside = (accordant.verify(path, jobs=jobs, cache=False) for jobs in (1, 2))
+    assert alone.status == beside.status == status
+
+
+PINGS = """protocol Pings
+request Go
+message Ping(loud: bool)
+role Node:
+    bad: bool
+    a: int
+    b: int
+    on request Go:
+        a += 1
+        b += 2
+        broadcast Ping(true) to Node
+    on Ping(loud):
+        if not loud: bad := true
+safety good: forall n: Node: not n.bad
+"""
+
+
+@pytest.mark.parametrize("is_hurried", [False, True])
+@pytest.mark.parametrize(
+    ("more", "status"),
+    [("n.a = 3 implies n.b = 6", "unknown"), ("n.a < 2", "refuted")],
+    ids=["not inductive", "false"],
+)
+def test_a_further_invariant_leaves_a_proved_claim_proved(
+    tmp_path, monkeypatch, is_hurried, more, status
+):
+    """The invariant would prove the claim too, and the solver prefers what is written."""
+    monkeypatch.setattr(quick_round, "_SMALL", 0.0 if is_hurried else 100.0)
+    invariant = f"invariant more: not sent Ping(false) and forall n: Node: {more}\n"
+    (path := tmp_path / "spec.accord").write_text(PINGS + invariant)
+    result = accordant.verify(path, jobs=1, cache=False, quick=True, search=0.1)
+    assert (result.claim("good").status, result.claim("more").status) == ("proved", status)
