@@ -13,10 +13,6 @@ from msgspec import structs
 
 from accordant.deadline import Deadline, OutOfTime, time_left
 from accordant.finite.steps.successors import machine
-from accordant.inference.backward.argument import has_universal_premise
-from accordant.inference.backward.policies import CompiledSamples, FewSamples, Policy
-from accordant.inference.backward.reachability import Search
-from accordant.inference.backward.walks import DeepWalks
 from accordant.inference.counterexample_sources import General
 from accordant.inference.ledger import Claimed, L
 from accordant.inference.lemma import Lemma
@@ -31,7 +27,6 @@ from accordant.inference.replication.candidates import Candidate, candidates
 from accordant.inference.replication.records import Records
 from accordant.inference.replication.schema_houdini import LogSelection, situation
 from accordant.inference.sampling import sizes
-from accordant.inference.sampling.evidence import Evidence, is_finite
 from accordant.inference.sampling.walks import Walks
 from accordant.inference.search.cti import Claim
 from accordant.inference.search.loop import MINIMIZING
@@ -49,8 +44,6 @@ _WALKS = 200
 _KEPT, _MINED = 3000, 800
 """The most samples of a replicated log, and those of them on which every candidate is tested."""
 
-_DEEP, _COMPILED = 1.0, 40_000
-"""The work for the first samples of the backward search, and the most of a compiled instance."""
 
 _ABSTRACT = 60.0
 """The most work for one search on an abstraction without arithmetic."""
@@ -190,42 +183,6 @@ class Mined(_OfLemmas):
             return {}
         options, deadline = replace(self.options, name=""), self.deadline.after_work(_ABSTRACT)
         return General(Problem(model, scope, options, deadline, self.problem.progress)).argument()
-
-
-class Backward(_OfLemmas):
-    """Approximations of the pre-images of violations, which the prover then confirms.
-
-    Needed by tests/inference/backward/shard_lease.accord.
-    """
-
-    explains, credit = False, 8.0
-
-    def _search(self) -> str:
-        problem, model = self.problem, self.model
-        self.selection = houdini = Houdini(model, self.deadline)
-        problem.progress(f"working backwards, with states of {problem.scope.describe(model)}")
-        templates = Templates(model)
-        walks = DeepWalks(model, problem.scope, templates.literals, self.options.seed, varied=True)
-        states = walks.batch(_DEEP)
-        problem.samples.add(self, walks, states[::10])  # they are large, and neighbours are alike
-        if self._adopt(houdini, tested=True):
-            policy: Policy
-            if self.options.native and is_finite(model):
-                evidence = Evidence(model, (), self.options.seed, states=_COMPILED)
-                evidence.gather(sizes.many_values(model, problem.scope))
-                evidence.walk_on()
-                policy = CompiledSamples(templates, walks, states, self.deadline, evidence)
-            else:
-                policy = FewSamples(templates, walks, states, self.deadline)
-            search = Search(policy)
-            search.start_from(problem.derived)
-            own = (claim for claim in houdini.wanted if isinstance(claim, Property | Assertion))
-            search.run((claim for claim in own if claim not in houdini.false), problem.progress)
-            houdini.supports = search.argument()
-            houdini.corollaries = [p for p in model.properties if has_universal_premise(p.formula)]
-            houdini.hints = lemmas_of(houdini.supports)
-            houdini.run((), problem.progress)
-        return self._ending(houdini)
 
 
 class Replicated(_Selecting[Candidate]):

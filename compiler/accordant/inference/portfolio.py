@@ -62,7 +62,7 @@ class _Portfolio:
             for number in range(1, self._count + 1):
                 seed = self._options.seed + number * _SEED_GAP
                 chosen = replace(self._options, seconds=self._deadline.remaining, seed=seed, jobs=1)
-                job = _Job(self._model, replace(chosen, swapped=number == _MAX_WORKERS - 1))
+                job = _Job(self._model, chosen)
                 aside = Aside("accordant.inference.portfolio", job, self._keep)
                 self._workers.append(self._stack.enter_context(aside))
 

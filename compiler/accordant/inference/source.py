@@ -46,10 +46,9 @@ class Options:
     """The settings of a search. `seconds` is its time limit, and `states` the samples per instance.
 
     `native`: whether instances may be compiled. `name`: the key of earlier lemmas in the `cache`,
-    if the search should start from them. `swapped`: start with the search that seems less suited to
-    the model. `simplify`: search simplified models too. `earlier`: formulas that held of an earlier
-    version of the spec, from which the searches start. `patience`: the work without an improvement
-    after which they end.
+    if the search should start from them. `simplify`: search simplified models too. `earlier`:
+    formulas that held of an earlier version of the spec, from which the searches start. `patience`:
+    the work without an improvement after which they end.
     """
 
     seconds: float = 120.0
@@ -59,7 +58,6 @@ class Options:
     states: int = 30_000
     native: bool = True
     name: str = ""
-    swapped: bool = False
     simplify: bool = True
     earlier: tuple[Term, ...] = ()
     patience: float = math.inf

@@ -6,7 +6,7 @@ is in `selection`; this module chooses the hypotheses and the solver attempts of
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import replace
 
 from accordant.deadline import Deadline
@@ -58,8 +58,6 @@ class Houdini(Selection[Lemma]):
         self.supports: dict[Claim, list[Claim]] = {}
         """The likely hypotheses of some claims, for which all of the prover's strategies are
         tried."""
-        self.corollaries: Collection[Claim] = ()
-        """The properties that are likely to follow from the lemmas without a step."""
         self._corollary_tasks: dict[str, Task] = {}
         """For a task that was discharged as a corollary, the task of deriving its property."""
         self._pool: list[Claim] = []
@@ -123,8 +121,6 @@ class Houdini(Selection[Lemma]):
     def _discharge(self, claim: Claim, task: Task, needed: Sequence[Claim]) -> bool:
         if not task.inductive:
             return self._prove(task, (), self._thorough)
-        if claim in self.corollaries and self._derive(claim, task, needed):
-            return True
         hinted = self._assumable((claim, *self.supports.get(claim, ())))
         if claim in self.supports and (
             self._prove(task, hinted, _QUICK) or self._insist(task, hinted)

@@ -1,1 +1,0 @@
-"""Backward reachability with approximations, as in Cubicle: lemmas from pre-images."""
