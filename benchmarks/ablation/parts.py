@@ -93,7 +93,6 @@ PARTS: Final[dict[str, Stubbed | Rows]] = {
     "replicated": Stubbed("inference.candidate_sources.Replicated._search", _no_proof),
     "simplifications": Stubbed("inference.schedule.simplifications", _empty),
     "quorum-facts": Stubbed("inference.quorum_facts._claims", _empty),
-    "liveness-inference": Stubbed("pipeline.infer.infer_proofs", _empty),
     "seeds": Stubbed("inference.source.seeds", lambda *_: []),
     "liveness-lemmas": Stubbed("pipeline.proof.liveness_additions._derived", lambda *_: []),
     # Families of derived lemmas.

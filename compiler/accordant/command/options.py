@@ -175,7 +175,7 @@ def _pipeline_options(commands: argparse._SubParsersAction[Parser]) -> None:
     ).add_argument("file", type=Path, metavar="FILE")
     add(
         "infer",
-        help="infer inductive invariants and liveness proofs",
+        help="infer inductive invariants, and the liveness proofs of queues",
         description=(
             "Infer inductive invariants that prove the safety properties for any number of nodes, "
             "and print them as declarations. Exit code 0: proved; 2: invalid input; 3: not proved."

@@ -1,4 +1,4 @@
-"""`infer` finds proofs that `verify` accepts, and none of a false claim."""
+"""`infer` says why a claim gets no proof. test_usual_argument.py has those that get one."""
 
 from __future__ import annotations
 
@@ -7,30 +7,7 @@ import re
 import accordant
 import pytest
 
-from .test_protocols import BROADCAST
-from .test_rule import FALSE, HANDSHAKE, RELAY, edited
-
-HIGHEST = """\
-protocol Highest
-ordered Term
-message Tell(term: Term)
-role Server:
-    durable term: Term = zero
-    durable told: Term = zero
-    timer tell after 20 to 40
-    on start:
-        pick drawn in Term where drawn > term
-        term := drawn
-        arm tell
-    on recover: arm tell
-    on timeout tell:
-        send Tell(term) to self
-        arm tell
-    on Tell(number) when number > told: told := number
-eventually known when stable:
-    true leads to exists s: Server: forall r: Server: r.term <= s.told
-"""
-"""Only in a finite set of servers does one have the greatest term."""
+from .test_rule import FALSE, HANDSHAKE
 
 
 def bare(folder, text):
@@ -39,29 +16,12 @@ def bare(folder, text):
 
 
 @pytest.mark.ci
-def test_a_written_proof_is_verified_and_checked(tmp_path):
+def test_a_claim_about_messages_gets_no_proof(tmp_path):
     spec = bare(tmp_path, HANDSHAKE)
+    before = spec.read_text()
     result = accordant.infer(spec, write=True, jobs=1)
-    assert result.proofs["joins"] in spec.read_text()
-    checked = accordant.verify(spec, check=True, jobs=1)
-    assert (checked.status, checked.claim("joins").status) == ("proved", "proved")
-
-
-@pytest.mark.ci
-@pytest.mark.parametrize("order", ["fifo", "at most once"])
-def test_a_proof_is_found_on_ordered_links(tmp_path, order):
-    spec = bare(tmp_path, edited(RELAY, "network reliable", f"network {order}, reliable"))
-    assert "never" in accordant.infer(spec, jobs=1).proofs["ends"]
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize(
-    ("text", "name"), [(BROADCAST, "delivers"), (HIGHEST, "known")], ids=["quorums", "maximum"]
-)
-def test_the_conclusion_gets_its_witnesses(tmp_path, text, name):
-    spec = bare(tmp_path, re.sub(r"\n+(?=        )", "\n", text))
-    result = accordant.infer(spec, jobs=1, time=900)
-    assert (result.invariants, [*result.proofs]) == ({}, [name])
+    assert (result.proofs, spec.read_text()) == ({}, before)
+    assert "joins has no inferred proof: proofs are inferred only for queues" in result.text
 
 
 @pytest.mark.ci
