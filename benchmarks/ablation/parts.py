@@ -80,9 +80,6 @@ PARTS: Final[dict[str, Stubbed | Rows]] = {
     "new-values": Stubbed(
         "modelcheck.liveness.new_values.lasso_search.search", lambda *_: Findings()
     ),
-    "simpler-zones": Stubbed(
-        "modelcheck.liveness.clocks.zone_graphs._Graphs.counterexample", _none
-    ),
     # Sources of inferred lemmas.
     "first-try": Stubbed("inference.first_try.first_try", _none),
     "general": Stubbed("inference.counterexample_sources.General._search", _no_proof),

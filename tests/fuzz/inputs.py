@@ -2,7 +2,7 @@
 
     python -m tests.fuzz.inputs FIRST COUNT
 
-Each spec takes new values, durations or deadlines (see `input_specs`). Its generated code runs in
+Each spec takes ever new values (see `input_specs`). Its generated code runs in
 the simulator's stable phase, with clients that keep sending such inputs. A claim that the model
 checker passes although a run is stuck is a finding. So is a claim `when stable` that it refutes
 although no run is stuck, unless the spec has a `pick`, of which code makes only one. An exception
@@ -42,23 +42,16 @@ _PATIENCE = 12_000
 _IDLE = 40
 """How long a client waits between requests if no timer runs."""
 
-_PACES = {
-    "times": ((1, 0, False), (1, 1, False), (1, 1, True)),
-    "new values": ((1, 1, False), (2, 1, False), (2, 2, False), (2, 0, False)),
-}
+_PACES = ((1, 1), (2, 1), (2, 2), (2, 0))
 
 
 @dataclass(frozen=True)
 class Client:
-    """Sends a `burst` of requests at first, then `rate` before each timeout; `most` in all.
-
-    An `eager` one also sends between timeouts.
-    """
+    """Sends a `burst` of requests at first, then `rate` before each timeout; `most` in all."""
 
     values: object
     burst: int
     rate: int
-    eager: bool
     most: float
 
 
@@ -68,34 +61,23 @@ class _Phase(StablePhase):
     def _answers(self, node, questions, attempt):
         return ((key, self.value) for key in questions)
 
-    def has_time(self, milliseconds):
-        """Whether no timer is due within some time. The spec must have clocks."""
-        for (node, content), timer in self.timers().items():
-            timer.due = timer.due or self._due(node, content, timer)
-        now = self._player.stamped(Request("n", None)).now
-        return all(due > now + milliseconds for due in self._player.deadlines.values())
-
 
 def is_stuck(spec: Spec, module, client: Client, seed: int) -> bool:
     """Whether a goal stays due in a run with one client."""
-    constants = {"n": {"span": client.values(module, 0, 0)}} if spec.has_constant else {}
     stable = Stabilization("e", seed, steps=0, loss=0)
-    schedule = Schedule("P", "", module.Cluster(("n",)), constants, stable=stable)
+    schedule = Schedule("P", "", module.Cluster(("n",)), {}, stable=stable)
     player = TrackingPlayer(module, schedule)
     phase = _Phase(module, schedule, player, Fairness(), lambda _: True)
-    phase.value = client.values(module, 0, 0)
+    phase.value = client.values(module, 0)
     numbers = count()
     due_since = {}
-
-    def clock():
-        return player.stamped(Request("n", None)).now
 
     def take(step):
         if isinstance(step, Tick):
             player.clocks.update(step.clocks)
         else:
             player.take(step)
-        due = spec.due(player.nodes["n"].code, clock())
+        due = spec.due(player.nodes["n"].code)
         for goal in due_since.keys() - due:
             del due_since[goal]
         for goal in due:
@@ -104,7 +86,7 @@ def is_stuck(spec: Spec, module, client: Client, seed: int) -> bool:
     def send(how_many):
         for _ in range(how_many):
             if (number := next(numbers)) < client.most:
-                phase.value = client.values(module, number, clock())
+                phase.value = client.values(module, number)
                 request = module.Go(phase.value) if spec.has_field else module.Go()
                 take(phase.allowed(Request("n", request)))
 
@@ -112,7 +94,7 @@ def is_stuck(spec: Spec, module, client: Client, seed: int) -> bool:
     send(client.burst)
     sent_at = phase.now
     while phase.now < 1.25 * _PATIENCE:
-        step = None if client.eager and phase.has_time(_IDLE) else phase.next()
+        step = phase.next()
         if step is None:
             if (tick := phase.wait(_IDLE)).clocks:
                 take(tick)
@@ -138,14 +120,13 @@ def examine(seed: int) -> Outcome:
         module = loaded_text(emit(built.protocol, spec_path="p.accord", proved=False), "inputs")
         bounded = isinstance(verdict, Possible) and REQUESTS in verdict.bounded
         most = 2 if bounded else float("inf")
-        paces = _PACES[spec.family]
-        runs = (Client(values, *pace, most) for pace, values in product(paces, spec.inputs))
+        runs = (Client(values, *pace, most) for pace, values in product(_PACES, spec.inputs))
         stuck = next((one for one in runs if is_stuck(spec, module, one, seed)), None)
     except Exception:
         outcome.kind = "exception"
         outcome.findings.append(traceback.format_exc())
         return outcome
-    outcome.kind = f"{spec.family}: {result.status}, {'stuck' if stuck else 'not stuck'}"
+    outcome.kind = f"{result.status}, {'stuck' if stuck else 'not stuck'}"
     if stuck and isinstance(verdict, Possible):
         outcome.findings.append(f"it holds, but a run is stuck with {stuck}")
     is_exact = model.eventualities[0].stable and "pick" not in spec.text

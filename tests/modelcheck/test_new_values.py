@@ -448,7 +448,8 @@ def test_a_fair_design_holds(name, network):
 def test_starvation_that_cannot_be_replayed_does_not_pass(name, network):
     found = verdict(NOT_CONFIRMED[name], stable=network == "stable")
     assert isinstance(found, Unknown)
-    assert "ever new values of Job may postpone the goal" in found.reason
+    why = "depends on a clock" if name == "a clock" else "ever new values of Job may postpone"
+    assert why in found.reason
 
 
 @pytest.mark.parametrize("limit", [15, 50])
@@ -540,9 +541,8 @@ def test_each_request_of_a_budget_can_have_a_value_of_its_own():
 
 @pytest.mark.ci
 def test_starvation_is_seen_in_an_instance_that_is_too_large():
-    model = model_of((SPECS / "leased.accord").read_text("utf-8"))
-    found = decide(model, model.eventualities[0], 600, states=50_000).verdict
-    assert "ever new values of Event may postpone the goal" in found.reason
+    model = model_of((SPECS / "outbox.accord").read_text("utf-8"))
+    assert decide(model, model.eventualities[0], 600, states=12_000).status == "refuted"
 
 
 @pytest.mark.ci

@@ -88,17 +88,6 @@ def test_its_graphs_need_no_concrete_times(text, is_false, only_the_probe, monke
     assert isinstance(probed(model_of(text)), Reachable) is is_false
 
 
-def test_it_follows_clocks(only_the_probe):
-    model = compile_spec("tests/modelcheck/abstractions/rtt_outlast.accord").model
-    assert isinstance(probed(model), Reachable)
-
-
-def test_it_gives_values_to_the_parameters_that_zones_leave_open(only_the_probe, monkeypatch):
-    monkeypatch.setattr("accordant.modelcheck.liveness.probe._WORK", 0.02)
-    model = compile_spec("tests/modelcheck/times/least_parameter.accord").model
-    assert isinstance(probed(model), Unknown)
-
-
 @pytest.mark.slow_cases("1", "2")
 @pytest.mark.parametrize("seed", range(3))
 def test_a_livelock_that_needs_three_servers_and_two_leaders_is_refuted(seed):

@@ -1,5 +1,6 @@
 """Each refusal of the liveness checker has a line, and advice that works."""
 
+import accordant
 import pytest
 from accordant.modelcheck.liveness import eventually, possible
 from accordant.verdict import Cause, Possible, Unknown
@@ -8,78 +9,49 @@ from tests.compiling import model_of
 
 EXPIRY = """protocol Expiry
 clocks drift 1 percent
-record Row(tries: int, due: int)
 request Begin
 role Node single never crashes:
     begun: bool
     done: bool
-    {variable}
+    due: int
     on request Begin when not begun:
         begun := true
-        {store}
+        due := now + 500
     every 100:
-        if begun and {test}: done := true
-{claim}
+        if begun and due <= now: done := true
 """
-ENDS = "eventually ends: forall n: Node: n.begun leads to n.done"
-PLAIN = {"variable": "due: int", "store": "due := now + 500", "test": "due <= now", "claim": ENDS}
-
-REFUSED = {
-    "set": (
-        {
-            "variable": "due: set int",
-            "store": "due += now + 500",
-            "test": "any(t <= now for t in due)",
-        },
-        9,
-    ),
-    "key": (
-        {"variable": "due: map int to int", "store": "due[now] := 1", "test": "due[now] = 0"},
-        9,
-    ),
-    "own_integer": (
-        {"claim": "eventually ends: forall n: Node, t: int: n.due = t leads to n.now > t"},
-        14,
-    ),
-}
+ENDS = "eventually ends: forall n: Node: n.begun leads to n.done\n"
+PROOF = """    proof:
+        inductive not n is new implies armed(n.every)
+        meanwhile n.begun
+        shrinks n.now <= n.due
+        never n.now <= n.due
+        never armed(n.every)
+"""
+BOUNDED = EXPIRY.replace("1 percent", "1 percent, timers late 10")
 
 
-def verdict(**parts):
-    model = model_of(EXPIRY.format_map(PLAIN | parts))
-    if model.possibilities:
-        return possible.decide(model, model.possibilities[0], 60).verdict
-    return eventually.decide(model, model.eventualities[0], 60).verdict
-
-
-@pytest.mark.parametrize("name", REFUSED)
-def test_a_refusal_has_a_line_and_advice(name):
-    parts, line = REFUSED[name]
-    refusal = verdict(**parts)
+@pytest.mark.parametrize(
+    ("text", "expected"),
+    [
+        (EXPIRY + ENDS, "(line 8); if the claim is true, end it with a `proof:`"),
+        (EXPIRY + ENDS.replace("n.done", "n.now > 5"), "(line 13); if the claim is true"),
+        (EXPIRY + "possible ends: Node.done", "(line 8); state it as an `eventually`"),
+        (BOUNDED + ENDS, "(line 2); leave out `timers late`"),
+    ],
+    ids=["code", "claim", "possible", "bounds"],
+)
+def test_a_claim_is_refused_where_it_depends_on_a_clock(text, expected):
+    model = model_of(text)
+    checker = possible if model.possibilities else eventually
+    refusal = checker.decide(model, *model.possibilities, *model.eventualities, 60).verdict
     assert refusal.cause is Cause.UNSUPPORTED
-    assert f"(line {line}); " in refusal.reason
-    assert "an `int` variable of its own" in refusal.reason
+    assert expected in refusal.reason
 
 
-def test_a_possible_claim_is_refused_where_code_reads_the_clock():
-    refusal = verdict(claim="possible ends: forall n: Node: n.done")
-    assert "(line 9); state it as an `eventually`" in refusal.reason
-
-
-@pytest.mark.ci
-def test_the_advice_works():
-    assert isinstance(verdict(), Possible)
-
-
-@pytest.mark.ci
-def test_a_count_beside_a_time_is_not_taken_for_a_reading():
-    held = verdict(
-        variable="row: option Row\n    other: option int",
-        store="row := some Row(1, now + 500)\n        other := some now",
-        test="row is some r and r.due <= now",
-        claim="eventually ends: forall n: Node: n.row is some and n.other is some "
-        "leads to n.done and n.row is some r and r.tries = 1",
-    )
-    assert isinstance(held, Possible)
+def test_a_proof_decides_a_claim_that_depends_on_a_clock(tmp_path):
+    (spec := tmp_path / "expiry.accord").write_text(EXPIRY + ENDS + PROOF)
+    assert accordant.verify(spec, jobs=1, cache=False).claim("ends").status == "proved"
 
 
 PING = """protocol Ping

@@ -9,11 +9,9 @@ import pytest
 from accordant.finite.evaluate import evaluate
 from accordant.model.system import Model, Ticked
 from accordant.model.term import Sort, Var
-from accordant.modelcheck.instances.scope import REQUESTS
 from accordant.modelcheck.interactive import Path as Execution
 from accordant.modelcheck.interactive import small_scope
 from accordant.modelcheck.liveness import eventually, possible
-from accordant.modelcheck.liveness.clocks import timed, zone_graphs
 from accordant.modelcheck.novelty.search import NoveltySearch
 from accordant.modelcheck.portfolio import Search
 from accordant.modelcheck.replay import is_initial, replay
@@ -185,111 +183,10 @@ def test_liveness_that_depends_on_a_clock_is_unknown() -> None:
     model = alarm("eventually late: Node.wanted leads to Node.now % 2 = 1")
     verdict = eventually.decide(model, model.eventualities[0], 60).verdict
     assert isinstance(verdict, Unknown)
-    assert "a cycle avoids the goal" in verdict.reason
+    assert "it depends on a clock" in verdict.reason
 
 
-DETECTOR = """protocol Detector
-clocks drift 1 percent
-network at most once
-message Beat(stamp: int)
-role Worker stops:
-    timer beat after 100 to 100
-    on start: arm beat
-    on timeout beat:
-        send Beat(now) to Monitor
-        arm beat
-role Monitor single never crashes:
-    heard: map Worker to int
-    known: set Worker
-    suspected: set Worker
-    timer check(w: Worker) after 200 to 200
-    on Beat(_) from w:
-        heard[w] := now
-        known += w
-        suspected -= w
-        arm check(w)
-    on timeout check(w):
-        if now - heard[w] > 500: suspected += w
-        arm check(w)
-"""
-
-
-def leads_to(text: str) -> tuple[Model, Possible | Reachable | Unknown]:
-    model = model_of(text)
-    return model, eventually.decide(model, model.eventualities[0], 120, states=3000).verdict
-
-
-@pytest.mark.ci
-def test_a_lease_expires_because_time_passes() -> None:
-    claim = "eventually expires: Server.holder is some leads to Server.now >= Server.free\n"
-    once = LEASE.replace(" or holder = some client", " and holder is none")
-    assert isinstance(leads_to(once + claim)[1], Possible)
-    assert isinstance(leads_to(LEASE + claim)[1], Reachable)  # it can be renewed for ever
-
-
-@pytest.mark.ci
 def test_a_goal_that_time_can_undo_may_come_too_late() -> None:
     claim = "eventually gets: forall c: Client: Server.holder = some c leads to c.now < c.until\n"
-    assert isinstance(
-        leads_to(LEASE.replace("clocks", "network reliable\nclocks") + claim)[1], Reachable
-    )
-
-
-@pytest.mark.ci
-def test_a_reading_in_a_message_can_decide_something() -> None:
-    text = LEASE.replace(" or holder = some client", " and holder is none and asked < 7")
-    claim = "eventually expires: Server.holder is some leads to Server.now >= Server.free\n"
-    model, sizes = model_of(text + claim), {"Client": 1, REQUESTS: 1}
-    verdict = eventually.decide(model, model.eventualities[0], 120, sizes=sizes).verdict
-    assert isinstance(verdict, Possible)
-
-
-@pytest.mark.ci
-def test_a_poll_of_the_clock_must_be_repeated() -> None:
-    polling = ALARM.replace("FAULTS", "never crashes").replace(
-        "        arm bell\n    on timeout bell: rung := true",
-        "        since := now\n        arm bell\n    on timeout bell:\n"
-        "        if now - since > 2000: rung := true\n        AGAIN",
-    )
-    polling = polling.replace("    timer", "    since: int = 0\n    timer")
-    polling += "eventually rings: Node.wanted leads to Node.rung\n"
-    assert isinstance(leads_to(polling.replace("AGAIN", "arm bell"))[1], Possible)
-    model, verdict = leads_to(polling.replace("AGAIN", ""))
-    assert handlers(model, verdict) == ["on_request_set", "tick", "on_timeout_bell", "tick", "tick"]
-
-
-@pytest.mark.slow
-def test_a_failure_detector_suspects_a_node_that_has_stopped() -> None:
-    premise = "forall w: Worker: w is down and w in Monitor.known"
-    model = model_of(f"{DETECTOR}eventually complete: {premise} leads to w in Monitor.suspected\n")
-    assert isinstance(eventually.decide(model, model.eventualities[0], 300).verdict, Possible)
-
-
-@pytest.mark.ci
-def test_dropping_the_stamps_of_messages_does_not_make_them_owed(monkeypatch) -> None:
-    """Each beat is new, so all may be lost. The graph with the stamps would show that first."""
-    text = """protocol Beats
-clocks drift 0 percent
-message Beat(stamp: int)
-role Worker single never crashes:
-    timer beat after 100 to 100
-    on start: arm beat
-    on timeout beat:
-        send Beat(now) to Monitor
-        arm beat
-role Monitor single never crashes:
-    heard: option int
-    on Beat(_): heard := some now
-eventually arrives: true leads to Monitor.heard is some and Monitor.heard != some (Monitor.now + 1)
-"""
-    verdict, asked = zone_graphs._Graphs.verdict, []
-
-    def undecided_with_stamps(graphs, cache):
-        asked.append(graphs._fair_loss)
-        return Unknown("too large") if graphs._fair_loss else verdict(graphs, cache)
-
-    monkeypatch.setattr(zone_graphs._Graphs, "verdict", undecided_with_stamps)
-    assert not isinstance(leads_to(text)[1], Possible)
-    assert False in asked
-    monkeypatch.setattr(timed, "without_fair_loss", lambda labelled: labelled)
-    assert isinstance(leads_to(text)[1], Possible)  # so this claim does test the rule
+    model = model_of(LEASE.replace("clocks", "network reliable\nclocks") + claim)
+    assert isinstance(eventually.decide(model, model.eventualities[0], 120).verdict, Unknown)

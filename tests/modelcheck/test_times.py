@@ -1,6 +1,6 @@
-"""`eventually` with inputs that meet a clock, with drift and rounding, and with equal readings.
+"""`eventually` in specs with clocks. A model that left their times out would get many wrong.
 
-The first line of each spec gives its verdict.
+The first line of each spec says whether its claim is true, if that is known.
 """
 
 from pathlib import Path
@@ -8,45 +8,27 @@ from pathlib import Path
 import pytest
 from accordant.modelcheck.confirm import confirmed
 from accordant.modelcheck.liveness.eventually import decide
-from accordant.verdict import Possible, Reachable, Unknown
+from accordant.verdict import Cause, Possible, Reachable, Unknown
 
 from tests.compiling import model_of
 
 SPECS = Path(__file__).with_name("times")
-VERDICTS = {"holds": Possible, "refuted": Reachable, "unknown": Unknown}
-SLOW = {
-    "any_parameter",
-    "enough_margin",
-    "least_parameter",
-    "limited_by_reading",
-    "passed_once",
-    "resent_reading",
-    "same_question",
+UNTIMED = {
+    "alternating_options": Possible,
+    "distant_timers": Possible,
+    "drifting_timers": Unknown,
+    "new_optional_job": Reachable,
 }
-
-
-def verdict(name, **options):
-    model = model_of((SPECS / f"{name}.accord").read_text())
-    return confirmed(model, decide(model, model.eventualities[0], 600, **options).verdict)
+"""In these, nothing that matters reads a clock."""
 
 
 def case(path):
-    mark = pytest.mark.slow if path.stem in SLOW else pytest.mark.ci
-    return pytest.param(path, id=path.stem, marks=mark)
+    return pytest.param(path, id=path.stem, marks=[pytest.mark.ci] * (path.stem in UNTIMED))
 
 
 @pytest.mark.parametrize("path", [case(path) for path in sorted(SPECS.glob("*.accord"))])
 def test_verdict(path):
-    expected = path.read_text().removeprefix("# ").partition(":")[0]
-    assert isinstance(verdict(path.stem), VERDICTS[expected])
-
-
-@pytest.mark.ci
-def test_a_lasso_names_the_parameter_that_the_solver_chose():
-    assert dict(verdict("long_parameter").trace.parameters)["term"] > 200
-
-
-@pytest.mark.ci
-def test_a_parameter_that_is_given_has_only_that_value():
-    (instance,) = verdict("long_parameter", sizes={"term": 200}).instances
-    assert "term = 200" in instance.sizes
+    model = model_of(path.read_text())
+    verdict = confirmed(model, decide(model, model.eventualities[0], 600).verdict)
+    assert isinstance(verdict, UNTIMED.get(path.stem, Unknown))
+    assert path.stem in UNTIMED or verdict.cause is Cause.UNSUPPORTED

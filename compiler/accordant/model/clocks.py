@@ -157,11 +157,6 @@ def is_clock(term: Term) -> bool:
     return type(term) is Apply and term.symbol.kind == "clock"
 
 
-def is_any_value(term: Term) -> bool:
-    """Whether a term stands for an integer of which a liveness check is to assume nothing."""
-    return type(term) is Apply and term.symbol.kind == "arbitrary" and term.sort == INT
-
-
 def rounded(term: Term) -> Apply | None:
     """Return the exact clock of `n` if the term is `n.now`."""
     if type(term) is Arithmetic and term.operator == "//" and type(term.left) is Apply:

@@ -38,7 +38,6 @@ SymbolKind: TypeAlias = Literal[
     "variable", "phase", "sent", "requested", "output", "counted", "repeated", "before", "other",
     "step",  # whether a property with `old` has held for all steps so far
     "pending", "clock", "start", "deadline",  # see `model.links` and `model.clocks`
-    "arbitrary",  # any integer, in a model for liveness; see `model.clocks.is_any_value`
     "base",  # the set that a quorum is a quorum of
     "constructor", "observer",  # the prover's symbols for an `Operation` or a `Join`
 ]  # fmt: skip

@@ -212,7 +212,7 @@ class Actions:
                 bit = bits[-1]  # a message's stamp, of which the rest of the update asks the age
                 if code:
                     return f"if(!(expired&{bit})){{{text}}}"
-                recent = f"{bit}==AGING||{writer.formula(parts[1], names)}"
+                recent = writer.formula(parts[1], names)
                 return f"if({recent}){{{text}}}else expired|={bit};"
 
             return writer.solve(parts[:1] * is_relation, formals, {}, leaf, formals)

@@ -10,21 +10,10 @@
    steps of the other, to states that again cover. So covered states get no edges and no labels,
    and a state with such bits gets only the edge by which it is found.
 
-   With zones, a state begins with its zone, and edges tell their actions apart. The second event is
-   then always enabled, and is taken by the ticks in which time passes (see zones.h).
-
    A graph may begin with the states of an execution, its *seeds*. All steps between them are edges.
    Other steps are edges only from the later seeds on, and only if their action is not skipped.
 
    Renewals are further edges, which rearrange the bits of a state; see renewal.py. */
-
-#ifdef INSTANTS
-#define PASSES(w) (2 * (w)->cases->passes)
-#define ZONED 1
-#else
-#define PASSES(w) 0
-#define ZONED 0
-#endif
 
 #define WORDS(bits) ((bits) / 64 + 1)
 #define SW WORDS(LABELS)
@@ -170,7 +159,7 @@ void successor(Worker *w, u64 *t, u32 action) {
         add_bits(G.mark.after, t, LABELS + 3 * EVENTS + ROWS, ROWS);
         return;
     }
-    Kind kind = {.took = {PASSES(w)}, .lasts = lasts[action], .action = ZONED * action};
+    Kind kind = {.lasts = lasts[action]};
     u64 state[SW] = {0};
     add_bits(G.mark.here, t, LABELS, EVENTS);
     add_bits(kind.took, t, LABELS + EVENTS, EVENTS);
@@ -240,7 +229,7 @@ int expand(u64 states, u64 edges, double time) {
     if (!G.parents.count) number_of(first_state, 0);
     while (G.ends.count < G.parents.count && G.ends.count < states && G.by.count < edges) {
         memcpy(worker.s, STATE(G.ends.count), SW * 8);
-        G.mark = (Mark){.can = {2 * ZONED}, .here = {2 * ZONED}};
+        G.mark = (Mark){0};
         for (G.probing = has_monotone(worker.s); G.probing >= 0; G.probing--)
             for (u32 f = 0; f < FUNCTIONS && AT(peers, G.ends.count) != COVERED; f++) actions[f].take(&worker);
         if (AT(peers, G.ends.count) == COVERED) memset(&G.mark, 0, sizeof G.mark);

@@ -94,7 +94,7 @@ class Layout:
     that can change. `symmetric`: the sorts whose values are one-hot, so that each set bit is a fact
     about some elements. `any_size`: whether loops are planned alike in all instances of the model;
     see `planned`. `zones`: the translation that gave the model and `start`, if time passes. A state
-    then has a zone, from word `zone` on. It comes last, or first if it `leads`.
+    then has a zone, from word `zone` on, which comes last.
     """
 
     def __init__(
@@ -120,8 +120,7 @@ class Layout:
         changed = {update.symbol for action in model.actions for update in action.updates}
         first = self._first = _first_columns(model)
         cells: dict[Symbol, Cells] = {}
-        leading = zones.words if zones and zones.leads else 0
-        bit = leading * WORD
+        bit = 0
         symbols = [s for s in model.symbols if s in changed and (kept is None or s in kept)]
         # Wide fields first, so that none lies across two words.
         for symbol in sorted(symbols, key=lambda s: -self._width(s)):
@@ -135,7 +134,7 @@ class Layout:
         self.cells: Mapping[Symbol, Cells] = {s: cells[s] for s in model.symbols if s in cells}
         self.bits = bit
         end = max(1, -(-bit // WORD))
-        self.zone, self.words = (0, end) if leading else (end, end + (zones.words if zones else 0))
+        self.zone, self.words = end, end + (zones.words if zones else 0)
 
     def _width(self, symbol: Symbol) -> int:
         """Return how many bits a value has: a power of two, or whole words."""

@@ -14,7 +14,7 @@ static Int rate_of(Case *c, int clock) {
 }
 
 /* Decide whether `rest` plus the sum of some values times their factors is at most zero, or is zero. */
-static int compare(Worker *w, u64 key, int equal, int count, const Int *factors, const Int *values, Int rest) {
+static int compare(Worker *w, int equal, int count, const Int *factors, const Int *values, Int rest) {
     Case *c = w->cases;
     Int own[CLOCKS][NEXT + 1] = {{0}}, whole[CLOCKS] = {0};
     Wide a[VARIABLES] = {0}, limit = -(Wide)rest;

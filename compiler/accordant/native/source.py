@@ -269,7 +269,7 @@ def _common(writer: Writer, takers: Sequence[str] = ()) -> str:
     text = (_text("values.h") if writer.uses_pool else "") + writer.tables
     return (
         text
-        + (_text("zones.h") + _text(zones.header) + zones.text if zones else "")
+        + (_text("zones.h") + _text("safety_zones.h") + zones.text if zones else "")
         + "\n".join(takers)
     )
 

@@ -1,19 +1,18 @@
-"""What the two translations into zones have in common; see `zones`."""
+"""The translation of an instance with clocks into one with zones; see `zones`."""
 
 from __future__ import annotations
 
-from abc import ABC, abstractmethod
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from functools import reduce
 from itertools import product
-from math import gcd
+from math import gcd, lcm
 from typing import Final, TypeAlias, cast
 
 from msgspec.structs import replace
 
-from accordant.diagnostics import Span
 from accordant.finite.domains.clock_taint import timed_symbols
 from accordant.finite.domains.integer_classes import IntegerClasses, Place, Slot, result_of
+from accordant.finite.domains.integers import inputs
 from accordant.finite.steps.priority import event_inputs
 from accordant.finite.structure import Row, Structure
 from accordant.model.clocks import (
@@ -72,7 +71,7 @@ from accordant.native.zone_values import (
     Reading,
     clock_read,
 )
-from accordant.native.zones import TIME, Unsupported, Zones, located
+from accordant.native.zones import TIME, Unsupported, Zones
 
 Form: TypeAlias = tuple[tuple[int, Term], ...]
 """A sum of terms with their factors."""
@@ -93,7 +92,7 @@ _BRANCHES = 256
 """The most cases into which conditionals may split one comparison of readings."""
 
 
-class Translation(ABC):
+class Translation:
     """Translates the instance of `start` with some claims, or all. Raises `TooLarge`.
 
     Stored readings may refer to as many instants as there are `ticks`, besides the present.
@@ -122,7 +121,7 @@ class Translation(ABC):
         if self._clocks > _CLOCKS or self._instants > _INSTANTS:
             raise TooLarge(f"zones have up to {_CLOCKS} clocks and {_INSTANTS - 1} ticks")
         self._refuse_other_uses()
-        self._held = self._held_values()
+        self._held = HeldValues(model, start, self._classes)
         order = sorted(self._classes.timed, key=str)
         self._sorts = {slot: Sort(f"reading {number}") for number, slot in enumerate(order)}
         self._calls: dict[Symbol, str] = {}
@@ -136,40 +135,6 @@ class Translation(ABC):
         self._amount: Var | None = None  # of the tick that is being translated
         self._formals: tuple[Var, ...] = ()  # of the update that is being translated
 
-    # --- what the abstractions differ in --------------------------------------------------------
-
-    header: str
-    leads: bool
-    """See `Zones`."""
-
-    @abstractmethod
-    def _held_values(self) -> HeldValues:
-        """Return the values of the classes."""
-
-    @abstractmethod
-    def _codes(self, held: Collection[Held]) -> list[Code]:
-        """Return the elements of the sort of a class with these values, zero first."""
-
-    @abstractmethod
-    def _initial(self, symbol: Symbol, value: int) -> Code:
-        """Return the element for a number that a symbol has in the initial state."""
-
-    @abstractmethod
-    def _missing(self, codes: Sequence[Code]) -> str:
-        """Return C that returns the place of a value that is not among the elements of a sort."""
-
-    @abstractmethod
-    def _computed(self, place: Place, term: Term) -> Term:
-        """Return the value of a term that is computed from readings, other than by an offset."""
-
-    @abstractmethod
-    def _key(self, place: Place, same: bool, form: Form, first: int) -> tuple[str, list[Var]]:
-        """Return C for the key of a comparison, and the variables in its fields from `first` on."""
-
-    @abstractmethod
-    def _own_sizes(self) -> dict[str, int]:
-        """Return the sizes that only this abstraction's C has."""
-
     # --- the sorts of classes -------------------------------------------------------------------
 
     def _clock_symbols(self) -> list[Symbol]:
@@ -179,29 +144,16 @@ class Translation(ABC):
     def _refuse_other_uses(self) -> None:
         classes = self._classes
         for owner, column in (slot for whole in classes.timed for slot in classes.slots(whole)):
-            if isinstance(owner, Symbol) and owner.kind == "arbitrary":
-                continue
             if isinstance(owner, Sort) or (isinstance(owner, Symbol) and not owner.mutable):
-                problem = "a reading is inside a list, a map, a set's value or a constant"
-                raise Unsupported(problem, self._origin((owner, column)))
+                raise Unsupported("a reading is inside a list, a map, a set's value or a constant")
             if isinstance(owner, Symbol) and owner.result != BOOL and column != result_of(owner)[1]:
-                raise Unsupported(f"a reading is a key of {owner}", self._origin((owner, column)))
+                raise Unsupported(f"a reading is a key of {owner}")
         for place, operand in classes.operands:
             if classes.is_timed(place, operand):
-                raise Unsupported("a reading is summed or is an index", self._span(place))
-
-    def _origin(self, slot: Slot) -> Span | None:
-        """Return a handler that puts a reading into the class of a slot."""
-        classes = self._classes
-        own = (
-            self._span(place)
-            for whole, place, term in classes.sources
-            if whole == classes.find(slot) and classes.is_timed(place, term)
-        )
-        return next(own, None)
-
-    def _span(self, place: Place) -> Span | None:
-        return next((action.span for action in self._model.actions if action.name == place), None)
+                raise Unsupported("a reading is summed or is an index")
+        for action in (a for a in self._model.actions if not isinstance(a.trigger, TimedOut)):
+            if any(classes.find((action.name, v)) in classes.timed for v in inputs(action)):
+                raise Unsupported(f"an input of {action.name} stands in for a reading")
 
     def _clock(self, term: Term) -> ClockRead | None:
         return clock_read(self._layout, term, self._amount)
@@ -209,7 +161,7 @@ class Translation(ABC):
     def _values(self, place: Place, term: Term) -> set[Held]:
         return self._held.of_term(place, term, self._amount)
 
-    def _exact_codes(self, held: Iterable[Held]) -> list[Code]:
+    def _codes(self, held: Iterable[Held]) -> list[Code]:
         """Return the plain values and the readings of a class. An absent option has the first."""
         plain = {0}
         readings = set[tuple[int, int, int]]()
@@ -328,7 +280,9 @@ class Translation(ABC):
                 copy = self._term(place, term)
                 return self._call(f"{table_name(copy.sort)}[{{0}}]", INT, copy)
             case _:
-                return self._computed(place, term)
+                raise Unsupported(
+                    "a stored value is computed from readings, and is not one plus an offset"
+                )
 
     def _reading(self, place: Place, clock: Apply, later: bool) -> Term:
         text = f"READING({self._numbers[clock.symbol].start}+{{0}},{'NEXT' if later else 0})"
@@ -364,6 +318,9 @@ class Translation(ABC):
         return self._compare(place, same, rest, (*done, (factor, term)), room)
 
     def _comparison(self, place: Place, same: bool, form: Form) -> Term:
+        computed = (t for _, t in form if isinstance(t, Arithmetic) and self._clock(t) is None)
+        if any(self._classes.is_timed(place, term) for term in computed):
+            raise Unsupported("a reading is divided, or multiplied by a variable")
         timed: list[tuple[int, Term]] = []
         plain: list[tuple[int, Term]] = []
         low = high = literal = 0
@@ -398,9 +355,8 @@ class Translation(ABC):
             f"(const Int[]){{{{{items}0}}}}"
             for items in ("".join(f"{f}," for f in factors), fields)
         )
-        key, named = self._key(place, same, form, len(timed) + 2)
-        text = f"compare(w,{key},{int(same)},{len(timed)},{','.join(arrays)},{{1}})"
-        return self._call(text, BOOL, Apply(TIME, ()), rest, *(term for _, term in timed), *named)
+        text = f"compare(w,{int(same)},{len(timed)},{','.join(arrays)},{{1}})"
+        return self._call(text, BOOL, Apply(TIME, ()), rest, *(term for _, term in timed))
 
     # --- the whole ------------------------------------------------------------------------------
 
@@ -472,15 +428,12 @@ class Translation(ABC):
     def zones(self) -> Zones:
         """Return the translation."""
         model = self._model
-        own = (s for s in model.symbols if s.kind not in ("clock", "start", "arbitrary"))
+        own = (s for s in model.symbols if s.kind not in ("clock", "start"))
         originals = {self._symbol(symbol): symbol for symbol in own}
         stored = [old for new, old in originals.items() if new != old]
         codes = {sort: self._codes(self._held.of_class(slot)) for slot, sort in self._sorts.items()}
         names = {sort: tuple(map(str, values)) for sort, values in codes.items()}
-        actions = []
-        for action in model.actions:
-            with located(action.span):
-                actions.append(self._action(action, stored))
+        actions = [self._action(action, stored) for action in model.actions]
         new = replace(
             model,
             sorts=(*model.sorts, *(EnumSort(sort, elements) for sort, elements in names.items())),
@@ -493,7 +446,6 @@ class Translation(ABC):
             ),
             clocks=None,
         )
-        offsets = [0, *(one.offset for slot in self._sorts for one in self._held.of_class(slot))]
         sizes = self._sizes()
         return Zones(
             model=new,
@@ -506,35 +458,29 @@ class Translation(ABC):
             },
             words=1 + sizes["MATRICES"] * (self._instants + sizes["ORIGINS"]) ** 2,
             sizes=sizes,
-            header=self.header,
             text="".join(self._tables(sort, values) for sort, values in codes.items()),
             by_form=self._compares_by_form(),
-            leads=self.leads,
-            reach=self._cap + max(offsets) - min(offsets),
         )
 
     def _first_state(
         self, originals: Mapping[Symbol, Symbol], names: Mapping[Sort, tuple[str, ...]]
     ) -> Structure:
-        def row(symbol: Symbol, sorts: Iterable[Sort], values: Row) -> Row:
+        def row(sorts: Iterable[Sort], values: Row) -> Row:
             return tuple(
-                str(self._initial(symbol, cast(int, value))) if sort in names else value
+                str(Plain(cast(int, value))) if sort in names else value
                 for sort, value in zip(sorts, values, strict=True)
             )
 
         start = self._start
         relations = {
-            s: frozenset(row(old, s.arguments, r) for r in start.relations[old])
+            s: frozenset(row(s.arguments, r) for r in start.relations[old])
             if s != old
             else start.relations[old]
             for s, old in originals.items()
             if s.result == BOOL
         }
         functions = {
-            s: {
-                key: row(old, (s.result,), (value,))[0]
-                for key, value in start.functions[old].items()
-            }
+            s: {key: row((s.result,), (value,))[0] for key, value in start.functions[old].items()}
             for s, old in originals.items()
             if s.result != BOOL
         }
@@ -550,20 +496,28 @@ class Translation(ABC):
     def _sizes(self) -> dict[str, int]:
         slow, fast = self._layout.rates
         real = self._layout.real
+        period = lcm(slow, fast, 1 if real is None else (slow + fast) // 2)
+        period *= -(-1000 * fast // period)  # a unit is at most a microsecond
+        cap = self._cap * period // slow
+        if cap >= FAR or period >= FAR:
+            raise TooLarge("the drift has too many digits for zones with such durations")
         return {
             "INSTANTS": self._instants,
             "CLOCKS": self._clocks,
             "REAL_CLOCK": self._numbers[real].start if real in self._numbers else -1,
             "SLOW_RATE": slow,
             "FAST_RATE": fast,
-            **self._own_sizes(),
+            "MATRICES": 1,
+            "ORIGINS": self._clocks,
+            "PERIOD": period,
+            "CAP": cap,
         }
 
     def _tables(self, sort: Sort, codes: Sequence[Code]) -> str:
         """Return C for the value at each place of a sort, and for the place of each value."""
         name = table_name(sort)
         cases = "".join(f"case {code}:return {place};" for place, code in enumerate(codes))
-        missing = self._missing(codes)
+        missing = "note_limit(BY_RANGE);w->lost=1;return 0;"
         return (
             f"static const Int {name}[]={{{','.join(map(str, codes))}}};\n"
             f"static int {name}_place(Worker*w,Int x){{switch(x){{{cases}}}{missing}}}\n"

@@ -36,7 +36,7 @@ from accordant.model.term import (
 )
 
 LONG: Final = 1 << 38
-"""The limit on an offset's magnitude, which keeps it clear of the tag; `LONG_AGO` in zones.h."""
+"""The limit on an offset's magnitude, which keeps it clear of the tag."""
 
 _ROUNDS: Final = 8
 """The most iterations of the fixpoint in `HeldValues`."""
@@ -78,24 +78,8 @@ class Reading:
         return f"READING({self.clock},{self.instant}){self.offset:+}"
 
 
-@dataclass(frozen=True, slots=True)
-class Vague:
-    """A reading from before all instants, plus an offset; without a clock, any number."""
-
-    clock: int | None
-    age: int
-    offset: int = 0
-
-    def __str__(self) -> str:
-        clock = "NO_CLOCK" if self.clock is None else self.clock
-        return f"VAGUE({clock},{self.age}){self.offset:+}"
-
-
-Code: TypeAlias = Plain | Reading | Vague
+Code: TypeAlias = Plain | Reading
 """A value as zones.h has it. Its text is a constant expression of C, and names it in its sort."""
-
-UNKNOWN: Final = Vague(None, 0)
-"""A number of which nothing is known yet."""
 
 
 class ClockRead(NamedTuple):
@@ -134,7 +118,7 @@ class HeldValues:
         for _ in range(_ROUNDS):
             for slot, place, term in classes.sources:
                 if slot in classes.timed:
-                    found = self._storable(self.of_class(slot) | self.of_term(place, term))
+                    found = self.of_class(slot) | self.of_term(place, term)
                     found = set(sorted(found, key=_nearest_first)[:_MOST])
                 elif isinstance(term, Number):
                     found = self.of_class(slot) | {Held(None, term.value)}
@@ -178,10 +162,6 @@ class HeldValues:
         left = self._classes.is_timed(place, term.left)
         right = self._classes.is_timed(place, term.right)
         return left != right and term.operator in (("+", "-") if left else ("+",))
-
-    def _storable(self, values: set[Held]) -> set[Held]:
-        """Return what a class with readings holds if it is given some values."""
-        return values
 
     def _add(self, slot: Slot, values: Iterable[Held]) -> None:
         self._held.setdefault(self._classes.find(slot), set()).update(values)

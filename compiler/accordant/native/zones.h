@@ -1,5 +1,5 @@
 /* Zones as difference bound matrices (David Dill, Timing Assumptions and Verification of Finite-State
-   Concurrent Systems, 1989): what safety_zones.h and liveness_zones.h have in common.
+   Concurrent Systems, 1989). safety_zones.h has the ticks and the comparisons.
 
    An *instant* is a time at which steps are taken: 0 is the present, and greater ones are earlier.
    The *origin* of a clock is the time at which it read zero. A matrix has an upper bound on the
@@ -12,7 +12,6 @@
    Written for the instance: INSTANTS, CLOCKS, ZONE (the first word of the zone in a state), its
    MATRICES with their ORIGINS, CAP, and the rates. */
 
-#define AGING (1u << 30)                        /* among instants: a vague value that can get older */
 #define NEXT INSTANTS                           /* the instant after a tick */
 #define VARIABLES (INSTANTS + 1 + ORIGINS)
 #define STORED(v) ((v) - ((v) > NEXT))
@@ -44,11 +43,11 @@ typedef struct Case {
     struct Case *outer;
     u64 path, flags, guesses[MOST_DECISIONS];
     u32 depth, number;
-    int loaded, changed, passes, empty;          /* changed: 1 if narrowed, 2 by a tick */
+    int loaded, changed, empty;                  /* changed: 1 if narrowed, 2 by a tick */
     Matrix bound[MATRICES];
 } Case;
 
-INLINE void begin_case(Case *c) { c->depth = c->loaded = c->changed = c->passes = c->empty = 0, c->flags = c->s[ZONE]; }
+INLINE void begin_case(Case *c) { c->depth = c->loaded = c->changed = c->empty = 0, c->flags = c->s[ZONE]; }
 
 /* Advance to the next path; return whether there is one. */
 static int next_case(Worker *w, Case *c) {

@@ -4,18 +4,15 @@ Each class of integers that holds readings becomes an enum of plain values and o
 an instant and an offset (see `zone_values`). Each comparison of readings becomes a call into the
 zone. A tick adds an instant, and forgets those that no stored reading refers to.
 
-There are two abstractions, which share `zone_translation`. Those of `safety_zones` leave out what
-they cannot hold. Those of `liveness_zones` know less about it instead. Both also have executions
-that are not real, so a violation counts only once it has real times.
+`safety_zones` says which executions they leave out. They also have executions that are not real, so
+a violation counts only once it has real times.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from collections.abc import Mapping
 from dataclasses import dataclass
 
-from accordant.diagnostics import Span
 from accordant.finite.structure import Structure
 from accordant.model.system import (
     Action,
@@ -23,8 +20,6 @@ from accordant.model.system import (
 )
 from accordant.model.term import (
     BOOL,
-    INT,
-    Apply,
     Sort,
     Symbol,
     Term,
@@ -39,25 +34,7 @@ TIME = Symbol("time passes", (), BOOL, mutable=True)
 
 
 class Unsupported(TooLarge):
-    """The model does something with a reading that zones cannot express; the message says what.
-
-    `advice` says what to write instead, if that is particular. `span` is where it happens.
-    """
-
-    def __init__(self, message: str, span: Span | None = None, advice: str = "") -> None:
-        super().__init__(message)
-        self.span = span
-        self.advice = advice
-
-
-@contextmanager
-def located(span: Span | None) -> Iterator[None]:
-    """Give a place to the body's `Unsupported`, unless it has one."""
-    try:
-        yield
-    except Unsupported as error:
-        error.span = error.span or span
-        raise
+    """The model does something with a reading that zones cannot express; the message says what."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -66,10 +43,9 @@ class Zones:
 
     `originals`: of its symbols. `calls`: C for the symbols that no structure interprets, with
     numbered fields for the arguments. `readings`: of each new sort, C for the value at a place and
-    for the place of a value. The C has `sizes`, then zones.h and the file `header`, then `text`.
+    for the place of a value. The C has `sizes`, then zones.h and safety_zones.h, then `text`.
     `by_form`: whether some readings that may be equal are compared only by their clocks, instants
-    and offsets. `leads`: whether the zone comes first in a state. `reach`: a distance beyond which
-    two stored readings are compared by their order alone.
+    and offsets.
     """
 
     model: Model
@@ -79,20 +55,8 @@ class Zones:
     readings: Mapping[Sort, tuple[str, str]]
     words: int
     sizes: Mapping[str, int]
-    header: str
     text: str
     by_form: bool
-    leads: bool
-    reach: int
-
-
-def any_value(name: str, row: Sequence[Term]) -> Term:
-    """Return a term for any integer, which only `liveness_zones` interpret.
-
-    Values with different names or rows are not taken to be equal.
-    """
-    sorts = tuple(term.sort for term in row)
-    return Apply(Symbol(f"any {name}", sorts, INT, mutable=False, kind="arbitrary"), tuple(row))
 
 
 def compares(action: Action) -> set[Term]:

@@ -16,9 +16,7 @@ from accordant.model.term import (
     Term,
     Var,
     children,
-    conjuncts,
     subterms,
-    symbols_of,
 )
 
 
@@ -27,32 +25,11 @@ def has_ticks(model: Model) -> bool:
     return model.clocks is not None and bool(model.clocks.clocks)
 
 
-def arbitrary_inputs(action: Action) -> set[Var]:
-    """Return the inputs that take any value; see `modelcheck.liveness.clocks.timed_inputs`."""
-    marks = (
-        p for p in conjuncts(action.guard) if type(p) is Apply and p.symbol.kind == "arbitrary"
-    )
-    return {v for mark in marks for v in mark.arguments if isinstance(v, Var)}
-
-
-def arbitrary_symbols(model: Model) -> set[Symbol]:
-    """Return the functions that have any values at first; likewise."""
-    mentioned = (symbols_of(axiom.formula) for axiom in model.axioms if axiom.origin == "clock")
-    marked = (some for some in mentioned if any(symbol.kind == "arbitrary" for symbol in some))
-    return {symbol for some in marked for symbol in some if symbol.kind != "arbitrary"}
-
-
 def timed_symbols(model: Model) -> frozenset[Symbol]:
     """Return the symbols that may store readings of clocks. No range of integers limits them."""
     if model.clocks is None:
         return frozenset()
-    found = {s for s in model.symbols if s.kind in ("clock", "start", "deadline", "arbitrary")}
-    return reached_from(model, found | arbitrary_symbols(model))
-
-
-def reached_from(model: Model, symbols: Set[Symbol]) -> frozenset[Symbol]:
-    """Return some symbols, and those that may store integers that are computed from theirs."""
-    found = set(symbols)
+    found = {s for s in model.symbols if s.kind in ("clock", "start", "deadline")}
     numeric = {s for s in model.symbols if INT in sorts_inside(model, *s.arguments, s.result)}
     count = 0
     while count != len(found):
@@ -86,7 +63,7 @@ def _carries(term: Term, timed: Set[Symbol | Var]) -> bool:
         case Var():
             return term in timed
         case Apply(symbol=symbol):
-            return symbol in timed or symbol.kind == "arbitrary"
+            return symbol in timed
         case AtMost():
             return False
         case Ite(then=then, otherwise=otherwise):

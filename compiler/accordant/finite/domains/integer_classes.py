@@ -12,7 +12,7 @@ from collections.abc import Collection, Hashable, Iterable, Iterator
 from typing import TypeAlias
 
 from accordant.finite.fast.bounds import contributes
-from accordant.model.clocks import is_any_value, is_clock
+from accordant.model.clocks import is_clock
 from accordant.model.system import Action, Model, Update
 from accordant.model.term import (
     INT,
@@ -34,7 +34,6 @@ from accordant.model.term import (
     Truth,
     Var,
     subterms,
-    symbols_of,
 )
 
 Slot: TypeAlias = tuple[Hashable, Hashable]
@@ -50,8 +49,7 @@ class IntegerClasses:
     `bindings`: the equations that give a variable its value, each with that variable. `tests`: the
     other comparisons. `operands`: terms that are computed with, other than by arithmetic.
     `unguarded`: variables that need not have a stored or named value, such as those of a `range`.
-    `counted`: the variables of sums. `timed`: the classes that may hold readings of clocks, or
-    the arbitrary values that a liveness check treats like them.
+    `counted`: the variables of sums. `timed`: the classes that may hold readings of clocks.
     """
 
     def __init__(self, model: Model) -> None:
@@ -66,10 +64,6 @@ class IntegerClasses:
             self._read(f"initial {update.symbol}", (update,), ())
         for axiom in (axiom for axiom in model.axioms if axiom.origin == "assumption"):
             self._read(f"assumed {axiom.name}", (), (axiom.formula,))
-        marks = [symbol for symbol in model.symbols if symbol.kind == "arbitrary"]
-        for axiom in model.axioms if marks else ():
-            if not symbols_of(axiom.formula).isdisjoint(marks):
-                self._read(axiom.name, (), (axiom.formula,))
         for claim in model.properties:
             self._read(claim.name, (), (claim.formula,))
         for action in model.actions:
@@ -80,7 +74,7 @@ class IntegerClasses:
             )
             self._bind(action.name, picked, action.guard)
             self._read(action.name, action.updates, _formulas(action))
-        self.timed: set[Slot] = {self.find((mark, 0)) for mark in marks}
+        self.timed: set[Slot] = set()
         while new := {c for c, at, term in self.sources if self.is_timed(at, term)} - self.timed:
             self.timed |= new
 
@@ -108,7 +102,7 @@ class IntegerClasses:
         match term:
             case Var():
                 return self.find((place, term))
-            case Apply(symbol=symbol) if not is_clock(term) and not is_any_value(term):
+            case Apply(symbol=symbol) if not is_clock(term):
                 return self.find(result_of(symbol))
             case Operation(operator="at" | "get", arguments=(whole, *_)):
                 return self.find((whole.sort, None))
@@ -117,10 +111,7 @@ class IntegerClasses:
 
     def is_timed(self, place: Place, term: Term) -> bool:
         """Whether a reading may flow into the value of an integer term."""
-        return any(
-            is_clock(leaf) or is_any_value(leaf) or self.of(place, leaf) in self.timed
-            for leaf in leaves(term)
-        )
+        return any(is_clock(leaf) or self.of(place, leaf) in self.timed for leaf in leaves(term))
 
     def _read(self, place: Place, updates: Iterable[Update], formulas: Iterable[Term]) -> None:
         terms = list(formulas)

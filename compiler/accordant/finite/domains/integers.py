@@ -19,7 +19,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from accordant.finite.domains.clock_taint import arbitrary_inputs, timed_symbols
+from accordant.finite.domains.clock_taint import timed_symbols
 from accordant.finite.domains.collections import (
     Lists,
     collection_sorts,
@@ -193,12 +193,12 @@ def sources(
 def inputs(action: Action, sorts: Container[Sort] = (INT,)) -> tuple[Var, ...]:
     """Return the parameters of an action, of some sorts, that the environment chooses.
 
-    Those that are read from the state, or that take any value, do not count: they need no range.
+    Those that are read from the state do not count: they need no range.
     """
     found = [v for choice in action.choices if choice.kind == "ask" for v in choice.variables]
     if isinstance(action.trigger, Requested | Forged | TimedOut):
         found += [v for field in action.trigger.fields for v in field.variables]
-    others = arbitrary_inputs(action).union(*(content.variables for content in action.contents))
+    others = {v for content in action.contents for v in content.variables}
     for part in conjuncts(action.assumption):  # such as the arguments of a delayed call
         if type(part) is Apply and part.symbol.mutable:
             others.update(v for v in part.arguments if type(v) is Var and v.sort == INT)

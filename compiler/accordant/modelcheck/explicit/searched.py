@@ -18,7 +18,7 @@ from accordant.modelcheck.explicit.breadth_first import NativeVisit
 from accordant.modelcheck.explicit.few_values import FewValues, few_values
 from accordant.modelcheck.explicit.starts import begin, lacking
 from accordant.modelcheck.instances.scope import TICKS, Scope, with_range
-from accordant.modelcheck.liveness.clocks.timed_calls import with_named_fields
+from accordant.modelcheck.timed_calls import with_named_fields
 from accordant.native.build import TooLarge, compiler
 from accordant.native.engine import Limits
 from accordant.native.layout import Layout

@@ -8,6 +8,6 @@ For a stable network, the graph has an unstable phase, and then a phase that cou
 flight. The reductions that keep it finite are in `modelcheck/liveness/stable/`, each with its
 soundness argument.
 
-Where guards or the claim read clocks, a state has a *zone*: a matrix of bounds on the differences
-between instants. Z3 then finds real times with which a lasso repeats.
+These graphs have no clocks. Where guards or the claim read one, only `concrete` applies, which can
+only refute.
 """

@@ -106,7 +106,7 @@ def _meets_bound(
     instance: Instance, early: Iterable[int], pending: Collection[int], deadline: Deadline
 ) -> bool:
     asked, space, graph = instance.asked, instance.space, instance.space.graph
-    every_step = instance.layout.zones is not None or not can_shift_all(asked)
+    every_step = not can_shift_all(asked)
     further = zip(asked.model.actions[asked.actions :], asked.lacks, strict=True)
     lacking = {update.symbol for action, sorts in further if sorts for update in action.updates}
     events = (

@@ -9,9 +9,9 @@ decides about those. A fair request can also name opaque values that the instanc
 
 A loop may repeat with new values each time, and a lasso shows one repetition. Events that differ
 only in such *moving* values are therefore alike: if the loop serves one, a later repetition may
-serve the others. That it does is checked where such loops are found, in `livelock`,
-`new_values.replay` and `lasso_times`. Whether time passes, and in which order timers fire on a
-stable network, is not checked here.
+serve the others. That it does is checked where such loops are found, in `livelock` and
+`new_values.replay`. Whether time passes, and in which order timers fire on a stable network, is not
+checked here.
 """
 
 from __future__ import annotations

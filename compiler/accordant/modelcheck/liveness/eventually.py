@@ -17,7 +17,7 @@ ever greater values (see `livelock`). Otherwise the instance stays open, and the
 types. For each number of nodes at which the goal is ever pending, some instance must have enough
 values to decide the property (see `bounds`).
 
-Needed by tests/modelcheck/times/only_question.accord.
+Needed by tests/modelcheck/abstractions/crowded.accord.
 """
 
 from __future__ import annotations
@@ -43,15 +43,12 @@ from accordant.modelcheck.instances.initial_states import starts
 from accordant.modelcheck.instances.scope import BUDGETS, Scope, size_option
 from accordant.modelcheck.liveness.all_kinds import says_more, second_model, second_work
 from accordant.modelcheck.liveness.bounds import is_cut_short
-from accordant.modelcheck.liveness.clocks import timed
-from accordant.modelcheck.liveness.clocks.refusals import refusal
-from accordant.modelcheck.liveness.clocks.zone_graphs import with_zones
 from accordant.modelcheck.liveness.confirm_fairness import omitted_integers, unfairness
 from accordant.modelcheck.liveness.draws import with_draws
 from accordant.modelcheck.liveness.fair_cycles import fair_part, loop
 from accordant.modelcheck.liveness.fairness import FULL, REPEATED, labelled
 from accordant.modelcheck.liveness.instances import Survey, Verdict, with_sets
-from accordant.modelcheck.liveness.labelled import STAGE, Instance, Path
+from accordant.modelcheck.liveness.labelled import STAGE, Instance
 from accordant.modelcheck.liveness.lasso import refutation
 from accordant.modelcheck.liveness.left_out import lack_cause
 from accordant.modelcheck.liveness.links import collapsed
@@ -59,13 +56,12 @@ from accordant.modelcheck.liveness.livelock import find_livelock, raised_sorts, 
 from accordant.modelcheck.liveness.observed import observed_terms
 from accordant.modelcheck.liveness.probe import Probe
 from accordant.modelcheck.liveness.reductions import Omission, concluded
-from accordant.modelcheck.liveness.refusals import placed
+from accordant.modelcheck.liveness.refusals import depends_on_time, placed
 from accordant.modelcheck.liveness.stable.check import StableNetwork
 from accordant.modelcheck.liveness.state_graph import VISIT
 from accordant.modelcheck.replay import ReplayError
 from accordant.modelcheck.untimed import retimed, untimed
-from accordant.native.build import NoCompiler, TooLarge
-from accordant.native.zones import Unsupported
+from accordant.native.build import TooLarge
 from accordant.verdict import (
     Cause,
     Endless,
@@ -153,28 +149,27 @@ def _decide(
     branches: Mapping[str, Branch],
 ) -> tuple[EventualityResult, tuple[int, ...]]:
     """Return a result, and the integers for lack of which its counterexample was not confirmed."""
+    plain = untimed(model, observed_terms(model, eventuality), armed=False)
+    if plain is None:
+        refusal = placed(depends_on_time(model, eventuality), eventuality)
+        return EventualityResult(eventuality, refusal), ()
     deadline = allowance(work)
 
-    def survey(most: int, own: Model, claim: Eventuality, exact: Model | None) -> Survey:
-        kind = StableNetwork if claim.stable else _LeadsTo
-        found = kind(own, claim, deadline, most, sizes, exact)
-        found.rates = None if model.clocks is None else model.clocks.rates
-        found.probe = probe
-        found.branches = branches
-        if paused is not None:
-            found.paused = paused
-        return found
-
     def check(own: Model, most: int) -> Verdict:
-        if plain is None:
-            return with_zones(own, eventuality, sizes, partial(survey, most), cache)
-        return survey(most, own, eventuality, None).cached(cache, eventuality)
+        kind = StableNetwork if eventuality.stable else _LeadsTo
+        survey = kind(own, eventuality, deadline, most, sizes)
+        survey.rates = None if model.clocks is None else model.clocks.rates
+        survey.probe = probe
+        survey.branches = branches
+        if paused is not None:
+            survey.paused = paused
+        return survey.cached(cache, eventuality)
 
     def with_collapsing(source: Model) -> Verdict:
         if isinstance(found := check(with_draws(compacted(source)), states), Reachable):
-            return timed.restored(model, found) if plain is None else retimed(model, found)
+            return retimed(model, found)
         fixed = any(name in BUDGETS or Sort(name) == source.positions for name in sizes)
-        tight = _has_budget(found) or has_cause(found, Cause.FULL_LINK, Cause.MERGED_COPIES)
+        tight = _has_budget(found) or has_cause(found, Cause.FULL_LINK)
         if fixed or not tight or (few := collapsed(with_draws(source), eventuality)) is None:
             return found
         wider = check(few, states // _COLLAPSED)
@@ -185,18 +180,7 @@ def _decide(
             return found
         return _stating(wider, "any link capacity")
 
-    plain = untimed(model, observed_terms(model, eventuality), armed=False)
-    try:
-        verdict = with_collapsing(plain or model)
-        if plain is not None and verdict is timed.SPURIOUS:  # drift may change the order of timers
-            plain = None
-            verdict = with_collapsing(model)
-    except Unsupported as error:
-        verdict = refusal(error)
-    except NoCompiler as error:
-        verdict = Unknown(
-            f"it depends on clocks, and zones need a C compiler: {error}", cause=Cause.NO_COMPILER
-        )
+    verdict = with_collapsing(plain)
     omitted: tuple[int, ...] = ()
     if isinstance(verdict, Reachable) and (flaw := unfairness(model, eventuality, verdict)):
         omitted = omitted_integers(model, eventuality, verdict)
@@ -205,13 +189,8 @@ def _decide(
         )
     if model.lacks_recovery(eventuality) and isinstance(verdict, Possible):
         verdict = concluded(verdict, [_ALL_RECOVER])
-    if isinstance(verdict, Unknown) and verdict.held is not None:
-        held = None if model.lacks_recovery(eventuality) else verdict.held
-        if held is not None and timed.merges_messages(model, _has_budget(held)):
-            held = _stating(held, "bounds that ignore readings")
-        verdict = structs.replace(verdict, held=held)
-    if isinstance(verdict, Possible) and timed.merges_messages(model, _has_budget(verdict)):
-        verdict = _stating(verdict, "bounds that ignore readings")
+    if model.lacks_recovery(eventuality) and isinstance(verdict, Unknown):
+        verdict = structs.replace(verdict, held=None)
     return EventualityResult(eventuality, placed(verdict, eventuality)), omitted
 
 
@@ -232,9 +211,8 @@ class _LeadsTo(Survey):
         deadline: Deadline,
         states: int,
         sizes: Mapping[str, int],
-        exact: Model | None,
     ) -> None:
-        super().__init__(model, labelled(model, claim), deadline, states, sizes, claim, exact)
+        super().__init__(model, labelled(model, claim), deadline, states, sizes, claim)
         self._claim = claim
         self._due, self._comes = set[Scope](), False
 
@@ -368,21 +346,13 @@ class _LeadsTo(Survey):
         first = next(state for state in pending if state in part.states)
         again = loop(graph, part, first, graph.can)
         path, due = instance.stem(pending, first)
-        if self.exact is not None:
-            from accordant.modelcheck.liveness.clocks.lasso_times import with_times  # loads Z3
-
-            def edges(turns: int) -> Path:
-                return instance.start, [(edge, {}) for edge in (*path, *again * turns)]
-
-            asked = labelled(self.exact, self._claim)
-            return with_times(self, asked, instance, scope, row, edges, Endless(due, len(path)))
         steps = [instance.step(edge) for edge in (*path, *again)]
         return refutation(
             self.model, self._claim, instance, scope, row, steps, Endless(due, len(path))
         )
 
     def _livelock(self, instance: Instance, scope: Scope, row: Row) -> Reachable | Unknown | None:
-        found = None if self.exact else find_livelock(instance, row, self.deadline)
+        found = find_livelock(instance, row, self.deadline)
         if found is None:
             return None
         steps = (*found.prefix, *found.cycle)

@@ -26,7 +26,7 @@ from dataclasses import dataclass, field
 class Kind:
     """The label of an edge. One without `lasts`, such as a crash, cannot be part of a cycle.
 
-    The number of the `action` is recorded only with zones, and for a renewal.
+    The number of the `action` is recorded only for a renewal.
     """
 
     took: int

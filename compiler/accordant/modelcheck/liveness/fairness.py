@@ -36,7 +36,6 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from accordant.finite.domains.clock_taint import has_ticks
 from accordant.finite.domains.collections import collection_sorts, computed_sorts
 from accordant.finite.domains.integers import has_integers
 from accordant.finite.domains.links import blocked, new_positions, unblocked
@@ -141,11 +140,6 @@ class Event:
 _BEYOND: Final = Event("beyond the range", (), awaited=False)
 """The first event of a model with `has_ranges`. It is set by whatever builds the state graph."""
 
-PASSING: Final = Event("time passes", ())
-"""The second event of a model with clocks. graph.h sets it, so that no Zeno loop is fair."""
-
-TICK: Final = Event("tick", ())
-"""The event that each tick takes. It is awaited, so time does not stop."""
 
 FULL: Final = Event("full link", (), awaited=False)
 """Enabled wherever a full link blocks a step, whose own events stay enabled too."""
@@ -368,7 +362,7 @@ def _ends(link: Event) -> tuple[Var, Var]:
 
 
 def _first_events(model: Model) -> tuple[Event, ...]:
-    return (_BEYOND, PASSING) if has_ticks(model) else (_BEYOND,) * has_ranges(model)
+    return (_BEYOND,) * has_ranges(model)
 
 
 def _lacking(
@@ -498,7 +492,7 @@ def with_timers(model: Model) -> Iterator[Action]:
         if timers[0].crashes and role.name not in crashing:
             lost = tuple(lost_timers(timers, node))
             yield _plain(first, f"{role}.crash", Crashed(), (node,), TRUE, lost)
-        for timer in () if has_ticks(model) else timers:  # or else the model has such steps
+        for timer in timers:
             formals = _formals(timer.armed.arguments)
             row = (node, *(Var(f"field {n}", f.sort) for n, f in enumerate(formals[1:])))
             columns = iter(row[1:])
@@ -556,10 +550,7 @@ def events_of(model: Model, eventuality: Eventuality, action: Action) -> Iterato
             name, variables = "recover", []
         case Requested(request=request) if request in eventuality.fair:
             name, variables = f"request {request}", event_inputs(action)
-        case Ticked():
-            yield Taking(TICK, (), TRUE)
-            return
-        case Requested() | Crashed() | Forged():
+        case Requested() | Crashed() | Forged() | Ticked():
             return
     terms = (action.node, *variables)
     columns = tuple(variable.sort for variable in terms)

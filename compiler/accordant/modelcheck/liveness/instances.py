@@ -9,7 +9,7 @@ could have failed there, and the instance's bounds hid nothing that a subclass o
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import closing, suppress
 from copy import copy
 from dataclasses import dataclass, field
@@ -60,13 +60,6 @@ from accordant.modelcheck.instances.scope import (
 from accordant.modelcheck.liveness import left_out
 from accordant.modelcheck.liveness.branches_run import note_branches, with_sensors
 from accordant.modelcheck.liveness.budget import Budget
-from accordant.modelcheck.liveness.clocks.timed import (
-    ONCE,
-    SPURIOUS,
-    UNSUPPORTED,
-    Precision,
-    delayed_calls,
-)
 from accordant.modelcheck.liveness.fair_cycles import fair_part, loop
 from accordant.modelcheck.liveness.fairness import Labelled, labelled
 from accordant.modelcheck.liveness.labelled import STAGE, Instance
@@ -81,7 +74,6 @@ from accordant.modelcheck.liveness.used_up import UsedUp
 from accordant.modelcheck.untimed import retimed
 from accordant.native.build import TooLarge, compiler
 from accordant.native.renewal import Renewal
-from accordant.native.zones import Unsupported
 from accordant.turns import Share, coroutine, interleave
 from accordant.verdict import (
     Cause,
@@ -167,10 +159,9 @@ class Survey:
     `states`: the limit per instance. `sizes`: those that are fixed, and values of parameters.
     `tested`: the instances in which the property could have failed. `open`: those whose bounds
     leave it undecided. `check` adds to both. Only with a `claim` can an instance have a budget.
-    `exact`: if the model has clocks, the one in which lassos need times; see `timed`. `finest`:
-    if this graph has less of the times, returns the survey that has all. `paused`: the surveys
-    that have run out of time, by their keys in the cache; `cached` continues them. `probe`: the
-    search from deep states, if one is wanted. `ran`: the handlers that have run in each instance.
+    `paused`: the surveys that have run out of time, by their keys in the cache; `cached` continues
+    them. `probe`: the search from deep states, if one is wanted. `ran`: the handlers that have run
+    in each instance.
     `branches`: a pass also lists those of them that have run in an instance that decides it.
     `doubt`: the verdict in place of a pass, if `check` has seen a state that may violate the claim.
     """
@@ -181,8 +172,6 @@ class Survey:
     states: int
     sizes: Mapping[str, int]
     claim: Eventuality | None = None
-    exact: Model | None = None
-    finest: Callable[[], Survey] | None = None
     explored: dict[Scope, Explored] = field(default_factory=dict)
     skipped: dict[Scope, Skipped] = field(default_factory=dict)
     required: set[Scope] = field(default_factory=set)
@@ -205,7 +194,6 @@ class Survey:
     _current: Scope | None = None
     _checkpoint: Survey | None = None
     _within: dict[object, Labelled] = field(default_factory=dict)
-    precision = Precision()  # see `Instance`
     rates: tuple[int, int] | None = None  # of the spec's clocks, which an untimed model lacks
     none = "no instance meets the assumptions"
     factor = 6  # of the states of one stage to those of the last
@@ -291,10 +279,8 @@ class Survey:
         plan = tuple((n, s.sizes, s.parameters, s.integers(self.model)) for n, s in self.plan())
         question += (
             self.rates,
-            self.precision.fair_loss,
             self.probe and (self.probe.seed, sorted(self.probe.needs.items())),
             tuple(sensors(self.model, self.model.actions, self.branches, self.branches)),
-            self.exact and replace(self.exact.without_instances, properties=()),
         )
         key = key_of(
             model, question, plan, tuple(sorted(self.sizes.items())), self.states, compiler()
@@ -309,8 +295,7 @@ class Survey:
         if isinstance(verdict, Possible) and not (verdict.unprobed or survey._was_hurried):
             cache.put(key, verdict)
         is_late = isinstance(verdict, Unknown) and verdict.out_of_time
-        # With zones, a survey refers to others, which have the old deadline.
-        if is_late and self.exact is None and survey._checkpoint is not None:
+        if is_late and survey._checkpoint is not None:
             self.paused[key] = survey._checkpoint
         return verdict
 
@@ -356,9 +341,9 @@ class Survey:
         for start in self.initial_states(scope) or () if unseen else ():
             asked = with_sensors(self.asked_in(scope), unseen)
             try:
-                instance = Instance(asked, self._start(scope, start), is_large, self.precision)
+                instance = Instance(asked, self._start(scope, start), is_large)
                 note_branches(instance, unseen, self.states, self.deadline)
-            except (TooLarge, Unsupported):
+            except TooLarge:
                 return False
             if not unseen:
                 break
@@ -382,7 +367,7 @@ class Survey:
         verdict: Verdict | None = None
         with closing(interleave((plan, deep, ahead), choose)) as turns:
             for found in turns:
-                if isinstance(found, Reachable) or found is SPURIOUS:
+                if isinstance(found, Reachable):
                     return found
                 verdict = found or verdict
         assert verdict is not None
@@ -429,7 +414,7 @@ class Survey:
         """
         planned = [scope for _, scope in self.plan()]
         paired = map(self.adjusted, paired_scopes(self.model, self.sizes))
-        with suppress(OutOfTime, Unsupported):
+        with suppress(OutOfTime):
             for scope in dict.fromkeys((*paired, *planned)):
                 if scope in planned[: self._done + 1]:
                     continue
@@ -455,8 +440,6 @@ class Survey:
         if (overriding := self.conclude() or self.doubt) is not None:
             return overriding
         deciding = self.deciding
-        if self.finest and not any(map(self.finest().is_ever_pending, deciding)):
-            return self.untested("with real times, the premise never holds without the goal")
         instances = (replace(one, decides=s in deciding) for s, one in self.explored.items())
         ran = sorted(set[str]().union(*(self.ran[scope] for scope in deciding)))
         passed = Possible(tuple(instances), tuple(self.skipped.values()), ran=tuple(ran))
@@ -567,7 +550,7 @@ class Survey:
         Values that they lack have not been searched, and so are bounds. A subclass returns None
         where its `conclude` would not let these instances pass.
         """
-        if not self.deciding or self.finest is not None:  # real times may exclude the premise
+        if not self.deciding:
             return None
         found = Possible(tuple(replace(self.explored[s], decides=True) for s in self.deciding))
         reductions: Iterable[Reduction] = left_out.settings(self.model, self.asked, self.deciding)
@@ -618,23 +601,6 @@ class Survey:
         sizes = tuple(pair for pair in scope.sizes if Sort(pair[0]) != self.model.call_sort)
         return size_option(self.model, Scope(sizes, scope.parameters), self.sizes)
 
-    def is_ever_pending(self, scope: Scope) -> bool:
-        """Whether the premise may hold in an instance: without the goal, unless that must last."""
-        known, parameters = with_sets(self.model, scope), dict(scope.parameters)
-        assert known is not None
-        for start in starts(self.model, known, parameters, deadline=self.deadline, offsets=False):
-            try:
-                instance = self.instance(scope, start)
-            except TooLarge:
-                return True
-            for _ in instance.stages(min(self.states, STAGE), 1, self.deadline):
-                marks, lasts = instance.space.marks, self.asked.always
-                if not instance.space.complete or any(
-                    mark.before if lasts else mark.before & ~mark.after for mark in marks
-                ):
-                    return True
-        return False
-
     def _with_new_values(self, claim: Eventuality, passed: Possible) -> Verdict:
         """Return the verdict on an `eventually` that has no fair cycle in the plain instances."""
         lacks = self.lacks()
@@ -642,8 +608,6 @@ class Survey:
         found = new_values.search(self, claim, self.deciding, lacks)
         if found.verdict is not None:
             return found.verdict
-        if found.doubtful and self.exact is not None and self.exact.clocks != self.model.clocks:
-            return SPURIOUS  # a graph with the delays of timers may have no such cycle
         others = {name: scope for name, scope in lacks.items() if name not in found.searched}
         lacking = left_out.lacking(self.model, others)
         return concluded(passed, (*self.reductions(), *found.reductions, *lacking))
@@ -653,7 +617,6 @@ class Survey:
         yield from left_out.budgets(self.model, self.explored)
         yield from left_out.ranges(self.asked, self.deciding)
         yield from left_out.settings(self.model, self.asked, self.deciding)
-        yield from delayed_calls(self.model, self.deciding)
 
     def lacks(self) -> dict[str, Scope]:
         """Return what the best instance for some number of nodes lacks, with that instance."""
@@ -777,7 +740,7 @@ class Survey:
         start = self._start(scope, start)
         rows = {s: frozenset((x,) for x in start.carriers[s.arguments[0]]) for s in offered}
         start = changed(start, relations={**start.relations, **rows})
-        return Instance(self.asked_in(scope), start, self._large, self.precision)
+        return Instance(self.asked_in(scope), start, self._large)
 
     def _start(self, scope: Scope, start: Structure) -> Structure:
         if self.claim is not None:
@@ -860,8 +823,6 @@ class Survey:
         for start in starts(model, known, parameters, deadline=self.deadline, offsets=False):
             try:
                 instance = self.instance(scope, start)
-            except Unsupported:
-                raise  # no other instance would do better
             except TooLarge as error:
                 return Skipped(sizes, str(error), cause=Cause.TOO_LARGE)
             limit = self.states if needed else max(1, left)
@@ -877,11 +838,7 @@ class Survey:
                 if until_cut and instance.cut_states():
                     break
             self.doubt = self.doubt or self._used_up_goal(instance)
-            self._large, first = instance.large, instance.space.marks[0]
-            if first.before & ~first.after:  # that needs no time
-                self.finest = None
-            if instance.may_lose_copies():
-                return Skipped(sizes, f"{UNSUPPORTED}: {ONCE},", cause=Cause.MERGED_COPIES)
+            self._large = instance.large
             count += len(instance.space.marks)
             ran |= instance.handlers_run()
             cut = cut or bool(instance.cut_states())

@@ -2,26 +2,22 @@
 
 from __future__ import annotations
 
-from collections import Counter
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from functools import cached_property
-from itertools import compress, product
 from math import inf
 
 from msgspec import structs
 
 from accordant.deadline import Deadline
-from accordant.finite.domains.clock_taint import has_ticks
 from accordant.finite.domains.collections import computed_sorts
 from accordant.finite.steps.priority import HandlerPriority
 from accordant.finite.steps.successors import machine
 from accordant.finite.structure import Row, Structure, Value
-from accordant.model.system import Model, Ticked
+from accordant.model.system import Model
 from accordant.model.term import TRUE, Sort, Symbol
 from accordant.modelcheck.handlers import handler_name
-from accordant.modelcheck.liveness.clocks.timed import Precision, zoned
 from accordant.modelcheck.liveness.draws import renewed
 from accordant.modelcheck.liveness.fair_cycles import Edge, Kind
 from accordant.modelcheck.liveness.fairness import GROUPS, Labelled, has_ranges, in_range
@@ -37,7 +33,6 @@ from accordant.verdict import Step, Trace
 _FEW = 100
 """The states that the evaluator expands before the instance is compiled."""
 
-_NO_INSTANTS = Precision()
 
 STAGE = 16_000
 """The number of states in the first stage of a search."""
@@ -51,30 +46,19 @@ class Instance:
     """An instance and the part of its state graph, `space`, that is known so far.
 
     `large`: whether it has enough states to be worth compiling, as a smaller instance may show.
-    `precision`: that of its zones, if the model has clocks.
     """
 
-    def __init__(
-        self,
-        asked: Labelled,
-        start: Structure,
-        large: bool = False,
-        precision: Precision = _NO_INSTANTS,
-    ) -> None:
+    def __init__(self, asked: Labelled, start: Structure, large: bool = False) -> None:
         """Raise `TooLarge` if its states are."""
         self.asked, self.large = asked, large
         added = (s for s in asked.model.symbols if s not in start.functions)
         relations = {**dict.fromkeys(added, frozenset[Row]()), **start.relations}
-        if not has_ticks(asked.model):
-            check_size(Layout(asked.model, replace(start, relations=relations), asked.kept))
+        check_size(Layout(asked.model, replace(start, relations=relations), asked.kept))
         for sort in computed_sorts(asked.model):
             if in_range(sort) in relations:
                 relations[in_range(sort)] = frozenset((value,) for value in start.carriers[sort])
-        self.start, zones = replace(start, relations=relations), None
-        if has_ticks(asked.model):
-            asked, zones = zoned(asked, self.start, precision)
-            self.asked, self.start, self.large = asked, zones.start, True
-        self.layout = Layout(asked.model, self.start, asked.kept, zones=zones)
+        self.start = replace(start, relations=relations)
+        self.layout = Layout(asked.model, self.start, asked.kept)
         check_size(self.layout)
         self._first = first = self.layout.cells[asked.labels[0]].start
         before = self.layout.cells[asked.before]
@@ -141,33 +125,11 @@ class Instance:
         """Whether the native engine builds the graph."""
         return isinstance(self.space, CompiledGraph)
 
-    @cached_property
-    def timeless(self) -> int:
-        """The bits of a state that no tick changes."""
-        actions, cells = self.asked.model.actions, self.layout.cells
-        timed = {s for a in actions if isinstance(a.trigger, Ticked) for s in a.changed}
-        return sum(
-            (1 << c.count * c.width) - 1 << c.start for s, c in cells.items() if s not in timed
-        )
-
     def cut_states(self) -> list[int]:
         """Return the expanded states with a step that would leave the instance's ranges."""
         if not has_ranges(self.asked.model):
             return []
         return [state for state, mark in enumerate(self.space.marks) if mark.can & 1]
-
-    def may_lose_copies(self) -> bool:
-        """Whether some state has `at most once` messages that a tick may turn into one."""
-        zones, masks = self.layout.zones, Counter[object]()
-        links = (link for link in self.asked.model.links if link.order == "at most once")
-        pending = {one.symbol for link in links for one in link.pending}
-        for symbol, cells in self.layout.cells.items():
-            if zones is not None and zones.originals.get(symbol, symbol) in pending - {symbol}:
-                plain = [sort not in zones.readings for sort in symbol.arguments]
-                for row in product(*map(range, cells.sizes)):
-                    masks[symbol, *compress(row, plain)] += 1 << cells.bit(row)
-        states = (self.space.states[n] for n in range(len(self.space.marks) * bool(masks)))
-        return any((state & mask).bit_count() > 1 for state in states for mask in masks.values())
 
     def rows_of(self, symbol: Symbol) -> int:
         """Return the bits of a relation, as they are among the labels."""
@@ -201,7 +163,7 @@ class Instance:
             self.space.expand(min(limit, _FEW), deadline)
             self.large = not self.space.complete
         if self.large:
-            with suppress(*[NoCompiler] * (self.layout.zones is None)):  # only C has zones
+            with suppress(NoCompiler):
                 self.space = CompiledGraph(
                     self.layout, self.labels, self._renewals, deadline.work_left
                 )

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import Final
 
-from accordant.finite.domains.clock_taint import timed_parameters, timed_symbols
 from accordant.finite.domains.collections import computed_sorts, sorts_inside
 from accordant.finite.domains.integers import RADIUS, inputs, setting_inputs
 from accordant.finite.domains.rigid import constants
@@ -73,8 +72,7 @@ def ranges(asked: Labelled, scopes: Collection[Scope]) -> Iterator[Bound]:
     Values that steps compute need none: an instance is not complete if one leaves its range.
     """
     model = asked.model
-    timed = timed_symbols(model)
-    sorts = {s.result for s in constants(model) if s in asked.kept and s not in timed}
+    sorts = {s.result for s in constants(model) if s in asked.kept}
     sorts.update(variable.sort for variable, setting in _read_inputs(asked) if setting is None)
     inside = sorts_inside(model, *sorts)
     if INT in inside and (radii := _sizes(scopes, [INT])):
@@ -105,10 +103,9 @@ def _setting_words(name: str) -> str:
 def _read_inputs(asked: Labelled) -> Iterator[tuple[Var, str | None]]:
     """Yield the inputs with a range that steps read, each with the setting that it is, if any."""
     model = asked.model
-    timed = timed_symbols(model)
     for action in model.actions[: asked.actions]:
         if takes_inputs(model, action):
-            given = set(inputs(action, computed_sorts(model))) - timed_parameters(action, timed)
+            given = set(inputs(action, computed_sorts(model)))
             values = (u.value for u in action.updates if u.symbol in asked.kept)
             terms = action.unfolded(action.guard, *values)
             names = setting_inputs(model, action)

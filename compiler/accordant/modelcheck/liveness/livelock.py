@@ -350,8 +350,7 @@ def lowering(instance: Instance, shift: Shift) -> Callable[[int], int]:
     """Return the function from a shifted copy to its original; -1 for any other state."""
     layout = instance.layout
     initial = top = layout.pack(instance.start)
-    zone = (1 << min(cells.start for cells in layout.cells.values())) - 1
-    clean, masks, fields = 0, {0: zone}, list[tuple[int, int, int, Sort]]()
+    clean, masks, fields = 0, {0: 0}, list[tuple[int, int, int, Sort]]()
     for symbol, cells in layout.cells.items():
         if cells.start >= instance.labels.first:
             continue

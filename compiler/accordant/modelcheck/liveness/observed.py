@@ -10,7 +10,7 @@ from collections.abc import Iterator
 
 from accordant.finite.steps.priority import event_inputs
 from accordant.model.system import Action, Elements, Eventuality, Model
-from accordant.model.term import Symbol, Term, symbols_of
+from accordant.model.term import Term
 from accordant.modelcheck.liveness.calls import call_step
 
 
@@ -31,8 +31,3 @@ def observed_terms(model: Model, claim: Eventuality) -> Iterator[Term]:
     for action in model.actions:
         yield from fair_arguments(model, action, claim)
         yield from action.unfolded(*(q.condition for q in action.questions if q.name in claim.fair))
-
-
-def observed_symbols(model: Model, claim: Eventuality) -> set[Symbol]:
-    """Return the symbols of the `observed_terms`."""
-    return {symbol for term in observed_terms(model, claim) for symbol in symbols_of(term)}

@@ -61,7 +61,6 @@ from accordant.modelcheck.instances.initial_states import Keys
 from accordant.modelcheck.instances.scope import Scope
 from accordant.modelcheck.liveness.all_kinds import says_more, second_model, second_work
 from accordant.modelcheck.liveness.calls import delays, named
-from accordant.modelcheck.liveness.clocks.refusals import timed_possibility
 from accordant.modelcheck.liveness.draws import (
     holders,
     in_use,
@@ -77,7 +76,7 @@ from accordant.modelcheck.liveness.links import with_endless_copies
 from accordant.modelcheck.liveness.loss import LOSS, with_loss
 from accordant.modelcheck.liveness.named_values import NamedValues
 from accordant.modelcheck.liveness.picks import orders, other_pick, with_orders
-from accordant.modelcheck.liveness.refusals import Refusal, placed
+from accordant.modelcheck.liveness.refusals import Refusal, depends_on_time, placed
 from accordant.modelcheck.liveness.state_graph import EXPANSION
 from accordant.modelcheck.liveness.used_up import UsedUp
 from accordant.modelcheck.novelty.sparse import delayed_calls
@@ -169,7 +168,7 @@ def _decide(
         return PossibilityResult(possibility, refusal)
     plain = untimed(model, (possibility.formula,))
     if plain is None:
-        return PossibilityResult(possibility, timed_possibility(model, possibility))
+        return PossibilityResult(possibility, depends_on_time(model, possibility))
     plain, deadline = with_draws(compacted(plain)), allowance(work)
     first = _Reachability(plain, possibility, deadline, states, sizes)
     first.branches = branches

@@ -189,7 +189,6 @@ class _Search:
                 return None
             if (graph := self._graph(scope)) is None:
                 continue
-            # A graph with zones leaves some parameters open, but concrete states need them all.
             valued = with_parameters(self._model, scope.sizes, given=dict(scope.parameters))
             if (own := next(valued, None)) is None:
                 continue

@@ -21,7 +21,7 @@ from msgspec.structs import replace
 
 from accordant.deadline import OutOfTime, allowance, spend
 from accordant.finite.structure import Row, Structure
-from accordant.model.system import Action, Eventuality, Recovered, Started, Ticked
+from accordant.model.system import Action, Eventuality, Recovered, Started
 from accordant.model.term import BOOL, Symbol
 from accordant.modelcheck.instances.scope import Scope
 from accordant.modelcheck.liveness.fairness import Labelled
@@ -37,6 +37,8 @@ _FURTHER: Final = 300
 
 _TIES: Final = 12
 """So many imitations are continued while they are equally close."""
+
+_ALL_BITS: Final = -1
 
 _SHORTENING: Final = 3.0
 """The work of removing steps from a counterexample."""
@@ -107,7 +109,7 @@ class ProbeGraph:
         for number, point in enumerate(points):
             assert point.move is not None
             assert point.before is not None
-            bits, seen = 0, layout.mask(shared) & self._instance.timeless
+            bits, seen = 0, layout.mask(shared)
             for symbol in shared.intersection(point.changes):
                 try:
                     bits |= self._packed(symbol, point) ^ self._packed(symbol, point.before)
@@ -148,8 +150,7 @@ class ProbeGraph:
             least = min((distance for distance, _, _ in steps), default=0)
             closest = [step[1:] for step in steps if step[0] == least][:_TIES]
             longer = {after: (*paths[state], (change, after)) for state, after in closest}
-            is_tick = any(isinstance(self._actions[n].trigger, Ticked) for n in change.actions)
-            paths = longer | dict([*paths.items()][:_TIES] if is_tick or not longer else ())
+            paths = longer | dict([*paths.items()][:_TIES] if not longer else ())
         return next(iter(paths.values()))
 
     def _continued(self, path: _Path) -> _Path:
@@ -176,10 +177,10 @@ class ProbeGraph:
 
     def _shortened(self, path: _Path, row: Row) -> _Path:
         """Return an execution without the steps that the row does not need."""
-        timeless, budget, best = self._instance.timeless, allowance(_SHORTENING), path
+        budget, best = allowance(_SHORTENING), path
         states = (self._first, *(state for _, state in path))
         exact = [
-            change._replace(bits=(before ^ after) & timeless, seen=timeless)
+            change._replace(bits=before ^ after, seen=_ALL_BITS)
             for (change, after), before in zip(path, states, strict=False)
         ]
 

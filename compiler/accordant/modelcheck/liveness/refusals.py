@@ -10,7 +10,9 @@ from typing import Final, TypeVar
 from msgspec.structs import asdict
 
 from accordant.diagnostics import Span
-from accordant.model.system import Eventuality, Possibility
+from accordant.finite.domains.clock_taint import timed_symbols
+from accordant.model.system import Eventuality, Model, Possibility, Ticked
+from accordant.model.term import symbols_of
 from accordant.verdict import Cause, Unknown
 
 _Other = TypeVar("_Other")
@@ -18,7 +20,6 @@ _Other = TypeVar("_Other")
 _REFUSING: Final = (
     Cause.UNSUPPORTED,
     Cause.UNCONFIRMED,
-    Cause.MERGED_COPIES,
     Cause.TOO_LARGE,
     Cause.FEW_VALUES,
     Cause.FULL_LINK,
@@ -35,6 +36,32 @@ class Refusal(Unknown, frozen=True):
     """A verdict that is due to the code at `span`. Only `placed` lets it leave the checker."""
 
     span: Span | None = None
+
+
+def depends_on_time(model: Model, claim: Eventuality | Possibility) -> Refusal:
+    """Return the verdict on a claim that has no untimed model, at the place that needs time."""
+    assert model.clocks is not None
+    clocks = set(model.clocks.clocks)
+    own = (claim.before, claim.after) if isinstance(claim, Eventuality) else (claim.formula,)
+    span = model.clocks.span if model.clocks.bounded else claim.span
+    if not model.clocks.bounded and all(map(timed_symbols(model).isdisjoint, map(symbols_of, own))):
+        readers = (
+            action.span
+            for action in model.actions
+            if not isinstance(action.trigger, Ticked)
+            for terms in (
+                [part for part, _ in action.conditions],
+                [one.value for one in action.updates if one.symbol.kind != "deadline"],
+            )
+            if any(clocks & symbols_of(term) for term in action.unfolded(*terms))
+        )
+        span = next(readers, span)
+    reason = "it depends on a clock, which model checking of liveness does not support"
+    if isinstance(claim, Possibility):
+        reason += "; state it as an `eventually` with a `proof:`, or as a `scenario`"
+    elif model.clocks.bounded:  # these bounds rule out proofs too
+        reason += "; leave out `timers late` and `messages within`, or state it as a `scenario`"
+    return Refusal(reason, cause=Cause.UNSUPPORTED, span=span)
 
 
 def placed(verdict: _Other | Unknown, claim: Eventuality | Possibility) -> _Other | Unknown:

@@ -134,7 +134,7 @@ def decide(
     actions = tuple(with_earlier_answers(searched.actions, action) for action in searched.actions)
     answering = structs.replace(searched, actions=actions)
     if model.calls and has_ticks(searched):  # an answer may be a time, which no range holds
-        from accordant.modelcheck.liveness.clocks.timed_calls import with_named_fields
+        from accordant.modelcheck.timed_calls import with_named_fields
 
         answering = with_named_fields(answering)
     verdict = _Search(answering, scenario, allowance(work), any_length=any_length).run(like)

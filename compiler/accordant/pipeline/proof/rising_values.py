@@ -31,7 +31,7 @@ _SHARE: Final = 0.5
 
 def refutation(model: Model, claim: Eventuality, work: float) -> EventualityResult | None:
     """Return the refutation of a claim whose model check had so much `work`, if one is found."""
-    # A stable network gets further values anyway, and zones have no shifts.
+    # A stable network gets further values anyway, and models with clocks are not checked.
     if claim.stable or has_ticks(model) or not (sizes := _sizes(model, claim)):
         return None
     with heuristic("the search for a livelock with rising values"):

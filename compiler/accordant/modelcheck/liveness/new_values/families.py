@@ -15,7 +15,6 @@ from accordant.finite.steps.priority import event_inputs
 from accordant.finite.structure import OTHER, Row, Value
 from accordant.finite.unbounded import needed_sorts
 from accordant.model import layout
-from accordant.model.clocks import is_clock
 from accordant.model.sorts import ListSort, MapSort, OpaqueSort, OrderedSort, SetSort
 from accordant.model.system import Action, Forged, Model, Requested
 from accordant.model.term import (
@@ -59,15 +58,12 @@ class _RelatedIntegers(IntegerClasses):
 
     def __init__(self, model: Model) -> None:
         self.ordered = list[Slot]()
-        self.clocked = list[Slot]()
         super().__init__(model)
 
     def _flow(self, slot: Slot, place: Place, term: Term) -> None:
         super()._flow(slot, place, term)
         for leaf in leaves(term):
-            if is_clock(leaf):
-                self.clocked.append(slot)
-            elif (other := self.of(place, leaf)) is not None:
+            if (other := self.of(place, leaf)) is not None:
                 self.join(slot, other)
 
     def _compared(self, place: Place, atom: Equal | AtMost) -> None:
@@ -82,7 +78,7 @@ def families(model: Model, asked: Labelled, counted: Collection[str]) -> list[Fa
     """Return the families of which steps in a cycle take new values, and which the state records.
 
     `asked` labels the `model`. The requests that are `counted` have a budget, and so are in no
-    cycle. Integers that meet a clock are not among them; see `timed`.
+    cycle.
     """
     given = list[tuple[Action, Var]]()
     raised = set[Sort]()
@@ -135,9 +131,8 @@ def _integer_families(
         for sort in sorts_in(asked.model, variable.sort):
             if INT in _parts(asked.model, sort):
                 wholes[classes.find((sort, None))] = None
-    clocked = set(map(classes.find, classes.clocked))
     ordered = set(map(classes.find, classes.ordered))
-    for whole in (whole for whole in wholes if whole not in clocked):
+    for whole in wholes:
         slots = frozenset(classes.slots(whole))
         yield Family(INT, given=True, slots=slots)
         if whole in ordered:
@@ -146,7 +141,7 @@ def _integer_families(
     for whole in dict.fromkeys(sums) if has_requests else ():
         family = Family(INT, given=True, slots=frozenset(classes.slots(whole)))
         is_key = any(is_keyed(symbol, family) for symbol in asked.kept.difference(asked.labels))
-        if is_key and whole not in wholes and whole not in clocked:
+        if is_key and whole not in wholes:
             yield family
 
 

@@ -32,7 +32,7 @@ from accordant.finite.domains.collections import sorts_inside
 from accordant.finite.structure import Row, Structure, Value
 from accordant.finite.unbounded import needed_sorts
 from accordant.model.sorts import OpaqueSort
-from accordant.model.system import Crashed, Eventuality, Model, Requested, Ticked
+from accordant.model.system import Crashed, Eventuality, Model, Requested
 from accordant.model.term import (
     BOOL,
     INT,
@@ -142,14 +142,12 @@ class Network(Protocol):
 class Findings:
     """The result of the search: a `verdict` that overrides "holds", or else `reductions`.
 
-    `searched`: the names of the types that the reductions speak of. `doubtful`: whether some cycle
-    was neither confirmed nor shown to be spurious.
+    `searched`: the names of the types that the reductions speak of.
     """
 
     verdict: Reachable | Unknown | None = None
     reductions: list[Reduction] = field(default_factory=list)
     searched: set[str] = field(default_factory=set)
-    doubtful: bool = False
 
 
 def search(
@@ -170,7 +168,6 @@ def search(
     findings = Findings()
     passes = [one for cluster in clusters for one in cluster.passes]
     if doubtful := [one for one in passes if one.doubtful]:
-        findings.doubtful = True
         findings.reductions.append(doubtful[0].omission())
     findings.reductions += (one.overflow() for one in passes if one.is_cut and one.is_public)
     for sort in dict.fromkeys(family.sort for cluster in clusters for family in cluster.targets):
@@ -387,18 +384,15 @@ class _Pass:
         return None
 
     def _search_without_faults(self, instance: Instance, limit: int) -> Reachable | Unknown | None:
-        """Search without crashes and lost calls, and with no time before a network is stable."""
+        """Search without crashes and lost calls."""
         model = self._network.model
         lost = {name for site in model.calls for name in (site.unknown, site.delayed, site.lands)}
         skipped = set[int]()
-        steps = zip(instance.asked.model.actions, instance.asked.lasts, strict=False)
-        for number, (action, lasts) in enumerate(steps):
+        for number, action in enumerate(instance.asked.model.actions[: instance.asked.actions]):
             match action.trigger:
                 case Crashed():
                     skipped.add(number)
                 case Requested(request=name) if name in lost:
-                    skipped.add(number)
-                case Ticked() if not lasts:
                     skipped.add(number)
                 case _:
                     pass
@@ -455,7 +449,7 @@ class _Pass:
             if outcome is Failure.DOUBTFUL and any(map(replay.retirement, cycle.loop)):
                 self.doubtful = True
             blamed = _blamed(instance, replay, cycle) - pinned
-            if not blamed or refinements == _REFINEMENTS or instance.layout.zones is not None:
+            if not blamed or refinements == _REFINEMENTS:
                 self.doubtful = True
                 return None
             pinned |= blamed

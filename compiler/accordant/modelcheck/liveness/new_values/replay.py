@@ -143,9 +143,9 @@ class Replay:
         return found
 
     def _is_possible(self, plain: Model) -> bool:
-        """Whether the evaluator needs no times, and no constants or sets for the new values."""
+        """Whether the evaluator needs no constants or sets for the new values."""
         sets = [declaration.sort for declaration in plain.sorts_of(SetSort)]
-        return self._instance.layout.zones is None and not any(
+        return not any(
             has_attributes(plain, family) or any(is_inside(plain, family, one) for one in sets)
             for family in self._families
         )

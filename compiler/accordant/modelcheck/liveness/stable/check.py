@@ -7,7 +7,7 @@ shared function, the further values belong to the instance, so that all such fun
 Nodes start and recover only before the network is stable. So an instance in which one way to do so
 lacks a value has none of the stable executions that follow it, and is left open.
 
-Needed by tests/modelcheck/times/received_question.accord.
+Needed by benchmarks/broken/prevote_deadlock.accord.
 """
 
 from __future__ import annotations
@@ -23,12 +23,11 @@ from accordant.finite.domains.links import new_positions
 from accordant.finite.domains.rigid import constants
 from accordant.finite.structure import Row, Structure
 from accordant.model.clocks import TimerLayout
-from accordant.model.system import Eventuality, Model, Received, TimedOut
+from accordant.model.system import Eventuality, Model, Received
 from accordant.model.term import Sort, Symbol
 from accordant.modelcheck.instances.scope import OLDER, Scope, size_option
 from accordant.modelcheck.liveness.bounds import lacking_at_first
 from accordant.modelcheck.liveness.budget import Budget
-from accordant.modelcheck.liveness.clocks.timed import SPURIOUS
 from accordant.modelcheck.liveness.fairness import FULL, Labelled, labelled
 from accordant.modelcheck.liveness.instances import Survey, Verdict
 from accordant.modelcheck.liveness.labelled import Instance, Path
@@ -67,7 +66,6 @@ from accordant.modelcheck.liveness.stable.zones import Delay
 from accordant.modelcheck.replay import ReplayError, take
 from accordant.native.build import TooLarge
 from accordant.native.renewal import Renewal
-from accordant.native.zones import Unsupported
 from accordant.verdict import (
     Cause,
     Endless,
@@ -99,6 +97,12 @@ _LOST = Unknown(
     cause=Cause.UNSUPPORTED,
 )
 
+_DRIFTING = Unknown(
+    "a cycle may avoid the goal if the drift of clocks changes the order of timers; "
+    "give the timers delays that differ by more than the drift",
+    cause=Cause.UNCONFIRMED,
+)
+
 
 class StableNetwork(Survey):
     """The check of one claim in all small instances."""
@@ -112,7 +116,6 @@ class StableNetwork(Survey):
         deadline: Deadline,
         states: int,
         sizes: Mapping[str, int],
-        exact: Model | None,
     ) -> None:
         plain = labelled(model, claim)
         self._claim, self._raised = claim, raised_sorts(plain)
@@ -122,8 +125,8 @@ class StableNetwork(Survey):
         self._arguments = arguments.intersection(self._raised)
         self._older = sizes.get(OLDER, 1)
         self._phases = Phases(model, claim, self._raised, Budget(claim, Scope(())), self._older)
-        super().__init__(model, self._phases.labelled(), deadline, states, sizes, claim, exact)
-        timers = [] if model.clocks and model.clocks.deadlines else punctual(model, claim)
+        super().__init__(model, self._phases.labelled(), deadline, states, sizes, claim)
+        timers = punctual(model, claim)
         self._timers = {timer_event(model, claim, one.role, one.name): one for one in timers}
         self._further = _FURTHER[0]
         self._due, self._stable, self._comes = set[Scope](), set[Scope](), False
@@ -135,7 +138,7 @@ class StableNetwork(Survey):
         if self._phases.hides_loss:
             return _LOST
         verdict = super().verdict()
-        return SPURIOUS if self._may_drift and isinstance(verdict, Possible) else verdict
+        return _DRIFTING if self._may_drift and isinstance(verdict, Possible) else verdict
 
     @leaves_out_executions("see `left_out.budgets`")
     def within(self, budget: Budget) -> Labelled:
@@ -196,8 +199,6 @@ class StableNetwork(Survey):
             self.open.discard(scope)
             try:
                 found = super().scope(scope, needed, until_cut=until_cut)
-            except Unsupported:
-                raise
             except TooLarge as error:
                 return Skipped(
                     scope.describe(self.model), str(error), self.states, cause=Cause.STATES
@@ -224,8 +225,8 @@ class StableNetwork(Survey):
             search = Search(instance, entries, number, gaps, self._timers, limit, self.deadline)
             if stall := self._stall(search):
                 return self._refuted(instance, scope, row, stall, _faster(search, stall))
-            if (drifted and search.livelock(drifted)) or search.doubtful:
-                return SPURIOUS
+            if drifted and search.livelock(drifted):
+                return _DRIFTING
             if search.tuned is not None:
                 return Unknown(
                     "a cycle ends only if a timer wins a race against a random delay, and whether "
@@ -259,7 +260,7 @@ class StableNetwork(Survey):
         """Return the real delays of the timers, if more than one clock may measure them."""
         roles = {timer.role for timer in self._timers.values()}
         clocks = sum(len(instance.start.carriers[role]) for role in roles)
-        if self.rates is None or self.precision.aligned or clocks < 2:
+        if self.rates is None or clocks < 2:
             return {}
         return {timer: zones.drifted(timer.delay, self.rates) for timer in self._timers.values()}
 
@@ -391,21 +392,6 @@ class StableNetwork(Survey):
         """Return the lasso of a stall, once the evaluator has repeated its cycle."""
         stem = instance.space.path_to(stall.entry)
         raised = dict.fromkeys(gap.sort.name for move in stall.cycle for gap in move.narrowings)
-        if self.exact is not None:
-            from accordant.modelcheck.liveness.clocks.lasso_times import with_times  # loads Z3
-
-            if not self._timers and self._has_race(instance, stall):
-                return SPURIOUS
-            first = [*(Move(0, edge, ()) for edge in stem), *stall.stem]
-            asked = Phases(
-                self.exact, self._claim, self._raised, Budget(self._claim, Scope(())), self._older
-            )
-            endless = Endless(len(first), len(first), raised=tuple(raised), stable=True)
-
-            def path(turns: int) -> Path:
-                return self._path(instance, [*first, *list(stall.cycle) * turns])
-
-            return with_times(self, asked.labelled(), instance, scope, row, path, endless)
         prefix = _shortened(instance, [*map(instance.step, stem)])
         evaluated = cache(instance.step)
         start, moves = self._path(instance, [*stall.stem, *list(stall.cycle) * _REPETITIONS])
@@ -441,19 +427,6 @@ class StableNetwork(Survey):
                 more_values = range(old[-1] + 1, old[-1] + 1 + turn)
                 values[sort] = [*old[:low], *gap, *old[high:], *more_values]
         return start, edges
-
-    def _has_race(self, instance: Instance, stall: Stall) -> bool:
-        """Whether a cycle fires a timer while a faster one is armed, which may be a conspiracy."""
-        timers, space = punctual(self.model, self._claim), instance.space
-        for source, _, kind in (move.step for move in stall.cycle):
-            action = instance.asked.model.actions[space.graph.kinds[kind].action]
-            state = instance.layout.unpack(space.states[source])
-            armed = [t.delay[1] for t in timers if state.relations[t.armed]]
-            name = action.trigger.timer if isinstance(action.trigger, TimedOut) else None
-            fired = (t for t in timers if (t.role, t.name) == (action.node.sort, name))
-            if any(timer.is_random and min(armed) < timer.delay[0] for timer in fired):
-                return True
-        return False
 
 
 def _shown(steps: Sequence[Step]) -> list[Step]:

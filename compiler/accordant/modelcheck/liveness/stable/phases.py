@@ -3,8 +3,7 @@
 An execution that is stable from one instant is so from every later one. So the instant can be put
 after the last recovery, and after the last old message that can be lost has arrived. Those messages
 are then gone, and the second phase counts the copies of each new one that are in flight. Timers
-fire there in any order; `stall_search` applies their delays, unless they have deadlines (see
-`timed`).
+fire there in any order; `stall_search` applies their delays.
 
 The instant may have to lie inside an endless exchange of messages. So where a message can cause
 another of its own type, some old messages of that exchange may still be in flight. Their number
@@ -53,7 +52,6 @@ from accordant.model.system import (
     Recovered,
     Requested,
     Started,
-    Ticked,
     TimedOut,
     TimerLayout,
     Update,
@@ -64,13 +62,10 @@ from accordant.model.term import (
     TRUE,
     Apply,
     Element,
-    Number,
     Sort,
     Symbol,
     Term,
     Var,
-    arithmetic,
-    at_most,
     conjunction,
     conjuncts,
     disjunction,
@@ -78,7 +73,6 @@ from accordant.model.term import (
     equivalence,
     exists,
     forall,
-    implication,
     ite,
     negation,
     symbols_of,
@@ -89,9 +83,7 @@ from accordant.modelcheck.liveness import links
 from accordant.modelcheck.liveness.answers import refused_requests
 from accordant.modelcheck.liveness.budget import Budget
 from accordant.modelcheck.liveness.calls import CallStep, call_step, delays, is_late
-from accordant.modelcheck.liveness.clocks.timed import after
 from accordant.modelcheck.liveness.fairness import (
-    TICK,
     Event,
     Labelled,
     Taking,
@@ -423,7 +415,7 @@ class Phases:
 
     def _later_actions(self) -> Iterator[Action]:
         model, claim, quiet = self._model, self._claim, self._quiet()
-        kinds = Received | TimedOut | Requested | Forged | Ticked
+        kinds = Received | TimedOut | Requested | Forged
         steps = (a for a in model.actions if isinstance(a.trigger, kinds) and not is_late(model, a))
         own = list(map(self._receiving, steps))
         for handlers in links.channels(replace(model, actions=tuple(own))).values():
@@ -439,8 +431,6 @@ class Phases:
                 may = self._advances(step)
             elif model.is_public_call(action):
                 may = TRUE
-            elif isinstance(action.trigger, Ticked):
-                may = conjunction((quiet, after(action.updates, self._punctual())))
             else:
                 forges = isinstance(action.trigger, Forged)
                 may = conjunction((quiet, TRUE if forges else self._runs(action.node)))
@@ -458,17 +448,6 @@ class Phases:
                     self._waiting_if(FALSE),
                 ),
             )
-
-    def _punctual(self) -> Term:
-        """Return that no timer with a deadline has run for longer than its delay."""
-        clocks, parts = self._model.clocks, list[Term]()
-        assert clocks is not None
-        for timer in punctual(self._model, self._claim) if clocks.deadlines else ():
-            row = formals((symbol := clocks.deadline_of(timer)).arguments)
-            last = arithmetic("+", row[-1], Number(timer.delay[1] - timer.delay[0]))
-            running = conjunction((Apply(symbol, row), self._runs(row[0])))
-            parts.append(forall(row, implication(running, at_most(clocks.reading(row[0]), last))))
-        return conjunction(parts)
 
     def _flying(self, history: Symbol, row: _Row) -> Term:
         return Apply(self._flights[history][0], tuple(row))
@@ -542,8 +521,6 @@ class Phases:
         match None if waits(claim, action) else action.trigger:
             case TimedOut(timer=name):
                 yield Taking(timer_event(self._model, self._claim, node.sort, name), terms, TRUE)
-            case Ticked():
-                yield Taking(TICK, (), TRUE)
             case Requested() if step := call_step(self._model, action):
                 yield call_event(step, step.outcome)
             case Requested(request=name) if name in claim.fair:

@@ -23,10 +23,9 @@ from itertools import product
 from typing import Final, NamedTuple
 
 from accordant.deadline import Deadline
-from accordant.model.clocks import Ticked, TimerLayout
-from accordant.model.term import symbols_of
+from accordant.model.clocks import TimerLayout
 from accordant.modelcheck.liveness.fair_cycles import Edge, Graph, Kind, fair_part, fair_parts, loop
-from accordant.modelcheck.liveness.fairness import CHOICES, FULL, PASSING, TICK, Event
+from accordant.modelcheck.liveness.fairness import CHOICES, FULL, Event
 from accordant.modelcheck.liveness.labelled import Instance
 from accordant.modelcheck.liveness.livelock import events_where
 from accordant.modelcheck.liveness.stable import zones
@@ -35,7 +34,6 @@ from accordant.modelcheck.liveness.stable.phases import CROWDED, ENTRY, QUIET
 from accordant.modelcheck.liveness.stable.zones import Delay, Zone
 from accordant.modelcheck.liveness.state_graph import NODE
 from accordant.native.build import TooLarge
-from accordant.native.zones import TIME
 
 _BOUND: Final = -1
 """The target of a move that enters a window, or of a round that the instance cuts short."""
@@ -104,9 +102,7 @@ class Search:
 
     `comes`: whether the goal is reached from them. `timers`: those that keep their delays.
     `limit`: the most nodes, with or without zones. Beyond it `TooLarge` is raised, except that
-    further nodes of an incomplete instance are left out. `doubtful`: whether a race excludes a
-    cycle with comparisons of readings. These do not depend on the delays here, so the faster timer
-    may be able to win only in executions that are not real. `tuned`: a timer whose delay is
+    further nodes of an incomplete instance are left out. `tuned`: a timer whose delay is
     a setting, if a race excludes a cycle in which it runs. The faster timer may be able to win only
     with some values. `renewals`: for each such action, what becomes of the events that it renames
     (see `new_values`).
@@ -144,10 +140,6 @@ class Search:
         self._is_public = [bool(kind.took & self._public_events) for kind in self._kinds]
         self._clocks = cache(lambda can: tuple(bit for bit in self._timers if bit & can))
         self._narrowed_timer = cache(self._timer_after)
-        passing, self._tick = (
-            instance.rows_of(e.symbol("can")) if e in instance.asked.events else 0
-            for e in (PASSING, TICK)
-        )
         marks, expanded, narrowed = space.marks, len(space.marks), cache(gaps.narrowed)
         self._nodes = [
             (state, 0)
@@ -155,7 +147,7 @@ class Search:
             if marks[state].before >> row & 1
             if labels.always or not marks[state].after >> row & 1
         ]
-        self.roots, self.comes, self.doubtful = len(self._nodes), False, False
+        self.roots, self.comes = len(self._nodes), False
         self.tuned: TimerLayout | None = None
         self._can, self._missing = list[int](), list[int]()
         self._moves: list[list[Move]] = []
@@ -164,8 +156,7 @@ class Search:
         for number, (state, windows) in enumerate(self._nodes):
             deadline.check(NODE)
             mark, moves = marks[state], []
-            can = mark.can if mark.can & self._is_quiet else mark.can & ~passing
-            self._can.append(can | self._fails * (mark.after >> row & 1))
+            self._can.append(mark.can | self._fails * (mark.after >> row & 1))
             self._missing.append(mark.can & ~mark.here & ~self._is_quiet & ~entry)
             for target, kind in space.graph.steps(state):
                 if not self._kinds[kind].lasts or target >= expanded:
@@ -326,16 +317,6 @@ class Search:
         graph = found.finished()
         return sorted((part.states for part in fair_parts(graph, self._quiet, graph.can)), key=min)
 
-    @cached_property
-    def _comparing(self) -> set[int]:
-        """The numbers of the actions, other than ticks, that compare readings."""
-        return {
-            number
-            for number, action in enumerate(self._instance.asked.model.actions)
-            for term in action.unfolded(action.guard, *(u.value for u in action.updates))
-            if TIME in symbols_of(term) and not isinstance(action.trigger, Ticked)
-        }
-
     def _is_renewal(self, one: Round) -> bool:
         return self._kinds[one.moves[0].step[2]].action in self._renewals
 
@@ -354,12 +335,6 @@ class Search:
         """Search some quiet nodes for a fair cycle that the delays allow."""
         delays = {node: self._delays(node, changed) for node in nodes}
         inside = {n: [one for one in self._rounds[n] if one.target in nodes] for n in nodes}
-        first_alike, states = dict[tuple[int, int], int](), self._instance.space.states
-        place = {  # of a race, which takes place in a state whatever the clocks read
-            node: first_alike.setdefault((states[s] & self._instance.timeless, windows), node)
-            for node in sorted(nodes)
-            for s, windows in (self._nodes[node],)
-        }
         timed = [(node, zones.anytime(delays[node])) for node in sorted(nodes)]
         numbers = {pair: number for number, pair in enumerate(timed)}
         edges: list[list[tuple[int, Round]]] = []
@@ -397,7 +372,7 @@ class Search:
                 if is_renewal:
                     return kind
                 lost = sum(races.get((node, n), 0) for n in faster(node, fired))
-                if fired or kind.took & self._tick:
+                if fired:
                     return Kind(kind.took | lost, kind.sent | races.get((node, fired), 0))
                 interrupted = (
                     bit
@@ -407,9 +382,7 @@ class Search:
                 return Kind(kind.took, kind.sent | sum(interrupted))
 
             for (node, _), own in zip(timed, edges, strict=True):
-                kinds = [
-                    (to, marked(place[node], r.fired, r.kind, self._is_renewal(r))) for to, r in own
-                ]
+                kinds = [(to, marked(node, r.fired, r.kind, self._is_renewal(r))) for to, r in own]
                 found.add(self._can[node], kinds)
             return found.finished()
 
@@ -418,7 +391,7 @@ class Search:
             n for part in fair_parts(graph, range(len(timed)), graph.can) for n in part.states
         ]
         races = dict.fromkeys(
-            (place[node], fast)
+            (node, fast)
             for node, zone in map(timed.__getitem__, recurring)
             for slow in range(len(zone))
             for fast in faster(node, slow)
@@ -427,8 +400,6 @@ class Search:
         if races:
             graph = graph_with({race: self._fails << n for n, race in enumerate(races, 1)})
         if (part := fair_part(graph, recurring, graph.can)) is None:
-            kinds = {m.step[2] for n in recurring for _, one in edges[n] for m in one.moves}
-            self.doubtful |= any(self._kinds[k].action in self._comparing for k in kinds)
             if self.tuned is None:
                 running = (self._timers[b][2] for n in recurring for b in self._armed(timed[n][0]))
                 self.tuned = next((timer for timer in running if timer.tuned), None)

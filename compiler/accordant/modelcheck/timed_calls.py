@@ -33,10 +33,8 @@ from accordant.model.term import (
     free_variables,
 )
 from accordant.modelcheck.liveness.calls import call_step
-from accordant.modelcheck.liveness.reductions import keeps_all_executions
 
 
-@keeps_all_executions("the fields have the same values as before")
 def with_named_fields(model: Model) -> Model:
     """Return the model in which the integer fields of the steps of calls are contents."""
     actions = (_named(a) if call_step(model, a) else a for a in model.actions)
