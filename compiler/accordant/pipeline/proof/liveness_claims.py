@@ -244,13 +244,9 @@ class Liveness:
     ) -> EventualityResult:
         """Model check a claim with so much work, and look for other counterexamples."""
         from accordant.modelcheck.liveness.eventually import decide
-        from accordant.pipeline.proof.rising_values import refutation
 
         check = partial(decide, paused=self._induction.findings.paused)
-        checked = concrete.around(partial(self._checked, claim, check, work))
-        if isinstance(checked.verdict, Unknown) and not (self._is_brief or self._options.sizes):
-            return refutation(self._model, claim, work) or checked
-        return checked
+        return concrete.around(partial(self._checked, claim, check, work))
 
     def _checked(
         self,
