@@ -6,21 +6,17 @@ from random import Random
 import pytest
 from accordant.deadline import Deadline, limited
 from accordant.finite.structure import Structure
-from accordant.inference.atoms.vocabulary import vocabulary
 from accordant.inference.find import find
-from accordant.inference.numeric.abstraction import Abstraction
 from accordant.inference.numeric.candidate import GUARDED, PLAIN
 from accordant.inference.numeric.frames import Samples
-from accordant.inference.numeric.lengths import Lengths
 from accordant.inference.numeric.mining import Miner
 from accordant.inference.numeric.templates import Templates
 from accordant.inference.printing.declare import declarations
 from accordant.inference.sampling.walks import Walks
-from accordant.model.validate import validate
 
 from tests.compiling import ROOT
 from tests.inference.patiently import infer
-from tests.inference.specimens import random_lemmas, smallest
+from tests.inference.specimens import smallest
 from tests.inference.test_integers import compiled, printed_truths, statuses
 
 SLOW = [
@@ -216,19 +212,11 @@ def scrambled(model, states, random, count):
 
 
 def printable(templates, states, random, count):
-    """Return mined lemmas, and random ones about the abstraction, translated back."""
+    """Return some mined lemmas."""
     miner = Miner(Samples(templates, states, 0), Deadline(None))
     miner.mine(PLAIN)
     miner.mine(GUARDED)
-    mined = random.sample(miner.candidates, min(count, len(miner.candidates)))
-    lengths = Lengths(templates.model)
-    abstraction = Abstraction(lengths.model)
-    abstract = abstraction.model([])
-    assert validate(abstract) == []
-    atoms = vocabulary(abstract)
-    guessed = random_lemmas(atoms, count) if sum(not atom.rigid for atom in atoms) > 1 else ()
-    translated = map(lengths.concrete, filter(None, map(abstraction.concrete, guessed)))
-    return [*(candidate.lemma for candidate in mined), *filter(templates.can_state, translated)]
+    return [one.lemma for one in random.sample(miner.candidates, min(count, len(miner.candidates)))]
 
 
 def round_trip(text, count=30):
@@ -249,12 +237,3 @@ def test_printed_invariants_compile_and_mean_the_same(name):
 @pytest.mark.slow
 def test_round_trip_with_every_kind_of_data():
     assert round_trip((ROOT / "tests/specs/all_data.accord").read_text(), 200) == {True, False}
-
-
-def test_the_abstraction_keeps_the_length_of_a_list():
-    model = compiled(PATHS["acknowledged"].read_text()).model
-    lengths = Lengths(model)
-    abstraction = Abstraction(lengths.model)
-    logs = [s for s in abstraction.symbols.values() if s.declared == "log"]
-    assert len(logs) == 2
-    assert all(log.result in abstraction.counters for log in logs)

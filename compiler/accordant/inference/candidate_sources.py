@@ -13,26 +13,25 @@ from msgspec import structs
 
 from accordant.deadline import Deadline, OutOfTime, time_left
 from accordant.finite.steps.successors import machine
-from accordant.inference.counterexample_sources import General
 from accordant.inference.ledger import Claimed, L
 from accordant.inference.lemma import Lemma
 from accordant.inference.logs.lists import ListLog, appended_lists
 from accordant.inference.logs.shape import recognise
 from accordant.inference.logs.walks import Executions
+from accordant.inference.numeric.candidate import GUARDED, PLAIN
 from accordant.inference.numeric.frames import Samples
 from accordant.inference.numeric.houdini import Houdini
-from accordant.inference.numeric.invariant_search import NumericSearch
+from accordant.inference.numeric.mining import Miner
 from accordant.inference.numeric.templates import Templates
 from accordant.inference.replication.candidates import Candidate, candidates
 from accordant.inference.replication.records import Records
 from accordant.inference.replication.schema_houdini import LogSelection, situation
-from accordant.inference.sampling import sizes
 from accordant.inference.sampling.walks import Walks
 from accordant.inference.search.cti import Claim
 from accordant.inference.search.loop import MINIMIZING
 from accordant.inference.selection import Selection, lemmas_of
-from accordant.inference.source import LAST_SECONDS, SCHEMA_CREDIT, Found, Problem, Source, last
-from accordant.model.system import Assertion, Model, Property
+from accordant.inference.source import LAST_SECONDS, SCHEMA_CREDIT, Found, Source, last
+from accordant.model.system import Assertion, Property
 from accordant.model.term import symbols_of
 from accordant.prove.counterexample import Context, CounterexampleFinder
 from accordant.prove.lemmas.declaration import Declaration
@@ -43,10 +42,6 @@ _WALKS = 200
 
 _KEPT, _MINED = 3000, 800
 """The most samples of a replicated log, and those of them on which every candidate is tested."""
-
-
-_ABSTRACT = 60.0
-"""The most work for one search on an abstraction without arithmetic."""
 
 
 class _Selecting(Source, Generic[L]):
@@ -151,7 +146,6 @@ class _OfLemmas(_Selecting[Lemma]):
                 houdini = Houdini(structs.replace(self.model, actions=actions), deadline)
                 houdini.false = first.false
                 houdini.hints = [claim for claim in proved if isinstance(claim, Lemma)]
-                houdini.supports = {c: proved[c] for c in first.supports if c in proved}
                 houdini.run((), self.problem.progress)
             houdini.deadline = deadline.after_work(MINIMIZING)
             houdini.minimize()
@@ -159,7 +153,7 @@ class _OfLemmas(_Selecting[Lemma]):
 
 
 class Mined(_OfLemmas):
-    """Instances of templates, and lemmas of an abstraction without arithmetic.
+    """The instances of templates that hold in samples, from cheap ones to costly ones.
 
     Needed by tests/inference/integers/receipts.accord.
     """
@@ -172,17 +166,13 @@ class Mined(_OfLemmas):
         states = walks.states(_WALKS, self.deadline)
         problem.samples.add(self, walks, states)
         if self._adopt(houdini, tested=True):
-            samples = Samples(templates, states, seed)
-            NumericSearch(houdini, samples, problem.progress, self._argument).run()
+            miner = Miner(Samples(templates, states, seed), self.deadline)
+            for level in (PLAIN, GUARDED):
+                miner.mine(level)
+                houdini.run([c for c in miner.candidates if c.level <= level], problem.progress)
+                if houdini.false.issuperset(houdini.open):
+                    break
         return self._ending(houdini)
-
-    def _argument(self, model: Model) -> dict[Claim, tuple[Claim, ...]]:
-        """Return an argument for the properties of a model without integers."""
-        scope = sizes.first(model)
-        if scope is None:
-            return {}
-        options, deadline = replace(self.options, name=""), self.deadline.after_work(_ABSTRACT)
-        return General(Problem(model, scope, options, deadline, self.problem.progress)).argument()
 
 
 class Replicated(_Selecting[Candidate]):

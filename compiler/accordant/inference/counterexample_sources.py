@@ -191,20 +191,6 @@ class General(_Guided):
             return "the search made no progress"
         return "no formula over the spec's predicates excludes a counterexample to induction"
 
-    def argument(self) -> dict[Claim, tuple[Claim, ...]]:
-        """Return the claims that a search needs, successful or not, and what each depends on."""
-        self.model = self.problem.model
-        with suppress(OutOfTime):
-            search = self._begin(*self._sampled())
-            for seed in range(self.options.seed + 1, self.options.seed + 1 + _RESTARTS):
-                if search.run() is None:
-                    search.minimize()
-                    break
-                search.restart(seed)
-        if self.search is None:
-            return {}
-        return {c: self.search.argument.needs.get(c, ()) for c in self.search.argument.needed()}
-
     def _sampled(self) -> tuple[Scope, Evidence]:
         """Return the instance in which to look for counterexamples, and samples."""
         free = sizes.with_free_quorums(self.model, self.problem.scope)

@@ -145,7 +145,7 @@ def _simplifications(model: Model, reading: Model) -> Iterator[Simplified]:
             positions = _positions(sliced.model)
             counters = _counters(sliced.model if positions is None else positions.model)
             if counters is not None:
-                simple = counters.full_model()
+                simple = counters.model()
                 waits = bool(counters.classes.erased) and find_log(simple) is None
                 yield Simplified(
                     original, quorums, sliced, counters, simple, True, waits, positions
@@ -179,7 +179,7 @@ def _counters(model: Model) -> Abstraction | None:
     """Return the reading of a model's integers as counters, if its claims need no arithmetic."""
     if not has_integers(model) or collection_sorts(model) or model.clocks is not None:
         return None
-    counters = Abstraction(model, with_claims=True)
+    counters = Abstraction(model)
     if not counters.keeps_claims or (scope := sizes.first(model)) is None:
         return None
     every = chain(counters.assumed_bounds(), counters.all_bounds(()))

@@ -10,7 +10,5 @@ Candidates come from templates and must hold in all samples:
 - a condition that holds of one node or key at most: `b.paid and c.paid implies b = c`.
 
 Terms are integer variables, entries, fields, sizes and sums, and constants lie within 1 of zero or
-of a literal. Lists add prefixes, slices, membership, provenance and the order of elements. What the
-selection drops goes to the general search, on an abstraction in which integers are counters and a
-list is its length.
+of a literal. Lists add prefixes, slices, membership, provenance and the order of elements.
 """

@@ -8,7 +8,7 @@ the step. It is a heuristic: lemmas are translated back, and proved over integer
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from functools import cached_property
 from itertools import combinations, islice, product
@@ -123,19 +123,13 @@ class _Inexact(Inexpressible):
 
 
 class Abstraction:
-    """Translates a model to one without integers, and lemmas about that back.
+    """Translates a model to one without integers, and lemmas about that back."""
 
-    `with_claims`: the result is to prove the model's own claims, and not only to give hints.
-    """
-
-    def __init__(self, model: Model, *, with_claims: bool = False) -> None:
-        if with_claims:  # formals of one name would be in one class
-            apart = numbered("x")
-            initial = (_mapped(u, {v: apart(v) for v in u.formals}) for u in model.initial)
-            model = structs.replace(model, initial=tuple(initial))
-        self._model, self.classes = model, Classes(model, with_claims=with_claims)
-        self.with_claims = with_claims
-        self.on_links = model.positions is not None
+    def __init__(self, model: Model) -> None:
+        apart = numbered("x")  # formals of one name would be in one class
+        initial = (_mapped(u, {v: apart(v) for v in u.formals}) for u in model.initial)
+        model = structs.replace(model, initial=tuple(initial))
+        self._model, self.classes = model, Classes(model, with_claims=True)
         self._sorts: dict[Hashable, Sort] = {}
         self.counters: dict[Sort, OrderedSort] = {}
         self.enums: dict[Sort, dict[Element, int]] = {}
@@ -193,11 +187,8 @@ class Abstraction:
         except _Inexact:
             return None
 
-    def model(self, goals: Sequence[Term], asserted: Collection[str] = ()) -> Model:
-        """Return the model without integers, with some translated formulas as its invariants.
-
-        It keeps the assertions with the names `asserted`, if they do not depend on arithmetic.
-        """
+    def model(self) -> Model:
+        """Return the model without integers, with those claims that do not depend on arithmetic."""
         model = structs.replace(
             self._model,
             roles=tuple(map(self._role, self._model.roles)),
@@ -243,11 +234,8 @@ class Abstraction:
             ),
             axioms=tuple(axioms),
             initial=self._initial,
-            actions=tuple(
-                structs.replace(a, assertions=tuple(x for x in a.assertions if x.name in asserted))
-                for a in self._actions
-            ),
-            properties=tuple(Property("invariant", f"goal {i}", f) for i, f in enumerate(goals)),
+            actions=self._actions,
+            properties=tuple(self._claims),
             ghosts=structs.replace(ghosts, variables=(*ghosts.variables, *named)),
             timers=(),
             links=_mapped(model.links, self.symbols),
@@ -297,12 +285,6 @@ class Abstraction:
             return negation(disjunction(Equal(value, one) for one in self.enums[value.sort]))
         order = self.counters[value.sort]
         return Apply(order.less, (value, Apply(order.zero, ())))
-
-    def full_model(self) -> Model:
-        """Return the model without integers, with its own claims."""
-        claims = tuple(self._claims)
-        asserted = {one.name for action in self._actions for one in action.assertions}
-        return structs.replace(self.model((), asserted), properties=claims)
 
     def _declaration(self, declaration: DeclaredSort) -> DeclaredSort:
         if not isinstance(declaration, SetSort):
@@ -444,7 +426,7 @@ class Abstraction:
             key = formals_for(symbol.arguments)
             changed = Part.of(key, negation(Equal(Apply(symbol, key), default)), kind="atom")
             yield from self._within(symbol.arguments, 0, changed)
-        full = self.full_model()
+        full = self.model()
         members = {d.sort: d.member for d in full.sorts_of(SetSort)}
         relations = (s for s in (*self.symbols.values(), *histories) if s.result == BOOL)
         for record in records(full, relations, lambda i, sort: Var(f"x{i}", sort)):
@@ -503,9 +485,9 @@ class Abstraction:
                 return Var(name, self._concrete_sort(sort))
             case Quantified(kind=kind, variables=variables, body=body):
                 bound = (Var(v.name, self._concrete_sort(v.sort)) for v in variables)
-                if self.with_claims and kind == "exists":
+                if kind == "exists":
                     body = conjunction((*self._bounds(variables, body), body))
-                elif self.with_claims:
+                else:
                     premise = body.left if isinstance(body, Implies) else negation(body)
                     body = implication(conjunction(self._bounds(variables, premise)), body)
                 return quantified(kind, bound, self._back(body, names))
@@ -609,9 +591,7 @@ class _Translation:
             (*parameters.values(), *self._chosen.values()),
             conjunction((*kept.values(), *loose, *self._above)),
             updates,
-            tuple(self._assertions(action))
-            if self._parent.on_links or self._parent.with_claims
-            else (),
+            tuple(self._assertions(action)),
             action.span,
             assumption=among(action.assumption),
             sets=among(action.sets),
@@ -685,9 +665,9 @@ class _Translation:
         is_member = sort not in self._parent.counters or self._owner == ""
         if base is None and (is_member or constant <= self._parent.least[sort] + 1):
             return self._parent.literal(constant, sort)
-        if base is not None and abs(constant) == 1 and self._parent.with_claims:
+        if base is not None and abs(constant) == 1:
             return self._neighbour(term, self._value(base, sort), constant)
-        if base is not None and constant == 0 and self._parent.with_claims:
+        if base is not None and constant == 0:
             return self._value(base, sort)
         chosen = self._choice(term, sort)
         if base is not None and constant > 0 and free_variables(base) <= self._parameters:

@@ -117,7 +117,7 @@ class Classes(IntegerClasses):
             formals = (v for update in action.updates for v in update.formals)
             self._targets[action.name] = {*action.definitions, *formals}
         actions = model.actions
-        if not (with_claims or model.positions):  # `Abstraction` then drops the assertions
+        if not (with_claims or model.positions):
             actions = tuple(replace(action, assertions=()) for action in actions)
         claims = model.properties if with_claims else ()
         super().__init__(replace(model, initial=(), axioms=(), actions=actions, properties=claims))
