@@ -190,6 +190,16 @@ def test_reports_are_functions_of_documents_and_import_no_engine() -> None:
     assert found <= set(map(full, allowed))
 
 
+def test_the_engines_of_a_proof_import_no_wording() -> None:
+    proof = ROOT / "compiler/accordant/pipeline/proof"
+    deciding = [
+        proof / f"{name}.py" for name in ("claims", "induction", "extended_proof", "unfinished")
+    ]
+    deciding += (path for path in proof.glob("stages/*.py") if path.stem != "of_upgrade")
+    wording = re.compile(r"from accordant\.(describe|report)\b")
+    assert [path.name for path in deciding if wording.search(path.read_text("utf-8"))] == []
+
+
 def test_libraries_keep_to_their_rooms() -> None:
     wrong = [
         f"{path}:{line} imports {name}"

@@ -192,6 +192,11 @@ class ObligationResult(Struct, frozen=True):
     corollary: bool = False
     part: OpenPart | None = None
 
+    @property
+    def lacks_fact(self) -> bool:
+        """Whether it fails only with quorums that do not meet their thresholds."""
+        return isinstance(self.verdict, Refuted) and not self.verdict.counterexample.real
+
 
 class Induction(Struct, frozen=True):
     """The proof of an upgrade: the `proofs` that the `kept` properties are inductive.
@@ -699,6 +704,10 @@ class Inferred(Struct, frozen=True):
     out_of_time: bool = False
     excluding: str = ""
     """A declaration that holds in all sampled states, and excludes the first failing step."""
+    inductive: str = ""
+    """The declarations that inference has proved although it gave up."""
+    is_postponed: bool = False
+    """Whether it was left out, since a claim is refuted."""
 
     @property
     def is_late(self) -> bool:

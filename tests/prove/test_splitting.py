@@ -4,6 +4,7 @@ import accordant
 import pytest
 from accordant.cache import Cache
 from accordant.describe.proofs.failure import failure_of
+from accordant.describe.proofs.news import in_words
 from accordant.pipeline.proof import induction
 from accordant.pipeline.proof.claims import VerifyOptions, decide_claims
 from accordant.prove.hypotheses.used_assumptions import work_of
@@ -110,7 +111,9 @@ def test_the_independent_checker_confirms_a_proof_in_parts(giving_up, tmp_path):
 def test_the_report_names_the_open_part_and_where_an_assertion_goes(giving_up):
     giving_up(("lit", "on_request_set"), ("conjunct 2", "case 3"))
     notes = []
-    report = decide_claims(compile_text(LAMPS).model, PROOF_ONLY, Observer(announce=notes.append))
+    report = decide_claims(
+        compile_text(LAMPS).model, PROOF_ONLY, Observer(announce=in_words(notes.append))
+    )
     (note,) = notes
     assert "At the start of the branch of line 14" in note
     assert report.status == "unknown"

@@ -348,6 +348,7 @@ def _without_proof(one: Compiled, target: Path, plan: Plan | None) -> _Module:
 
 def _proof(run: SpecRun[VerifySettings], plan: Plan | None) -> _Proof:
     """Verify a spec, and the upgrade to it if there is one."""
+    from accordant.describe.proofs.news import in_words
     from accordant.pipeline.verify import report_on
     from accordant.prove.observer import Observer
 
@@ -356,7 +357,7 @@ def _proof(run: SpecRun[VerifySettings], plan: Plan | None) -> _Proof:
     run.call.begin(one.model.name)
     if plan is not None:
         return _leaving_open(_upgrade(run, plan), named)
-    observer = Observer(run.call.advance, announce=run.call.warn)
+    observer = Observer(run.call.advance, announce=in_words(run.call.warn))
     report = report_on(one, run.settings, run.pool, observer, search=False)
     document = verification(report, one.source.path, one.warnings)
     run.call.report(document, Extras(one.source, Warnings.of(one.warnings)))
@@ -375,12 +376,13 @@ def _may_build(report: Report) -> bool:
 
 
 def _upgrade(run: SpecRun[VerifySettings], plan: Plan) -> _Proof:
+    from accordant.describe.proofs.news import in_words
     from accordant.pipeline.upgrades.modes import check_upgrade, upgrade_document
     from accordant.pipeline.verify import report_on, run_stages
     from accordant.prove.observer import Observer
     from accordant.upgrade.deployment import limits
 
-    observer = Observer(run.call.advance, announce=run.call.warn)
+    observer = Observer(run.call.advance, announce=in_words(run.call.warn))
     first = partial(report_on, plan.new, observer=observer, search=False, is_upgrade=True)
     checked = check_upgrade(run, plan, first, run_stages)
     run.call.warn(Warnings.of(tuple(checked.warnings)))

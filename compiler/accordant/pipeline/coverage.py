@@ -17,6 +17,7 @@ from accordant.cache import Cache, default_directory, key_of
 from accordant.deadline import OutOfTime, budget, limited, time_left
 from accordant.describe import common
 from accordant.describe.coverage import coverage_of
+from accordant.describe.proofs.news import in_words
 from accordant.diagnostics import Diagnostics
 from accordant.document.coverage import Coverage
 from accordant.document.status import EXIT_CODES
@@ -89,7 +90,9 @@ def _passed(run: SpecRun[CoverageSettings], cache: Path) -> Report:
     """Return the report of `verify`, without upgrades. Raises `UsageError` unless it passes."""
     seconds = VerifySettings.timeout if run.settings.timeout is None else time_left()
     chosen = VerifySettings(timeout=seconds, jobs=run.settings.jobs, cache=cache)
-    report = report_on(run.spec, chosen, None, Observer(run.call.advance, announce=run.call.warn))
+    report = report_on(
+        run.spec, chosen, None, Observer(run.call.advance, announce=in_words(run.call.warn))
+    )
     path = run.spec.source.path
     if report.status == "nothing claimed":
         raise UsageError(f"{path} has no claims, so any edit would pass; add a `safety` property")

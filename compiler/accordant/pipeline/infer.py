@@ -12,7 +12,7 @@ from msgspec import structs
 from accordant import library
 from accordant.cache import Cache, default_directory
 from accordant.deadline import Deadline, budget
-from accordant.describe.proofs.infer import inference
+from accordant.describe.proofs.infer import explained, inference
 from accordant.diagnostics import Source
 from accordant.document.proofs import Inference
 from accordant.errors import UsageError
@@ -94,7 +94,8 @@ def _failed(one: Compiled, found: Found, options: VerifyOptions, call: Call) -> 
     """Return the report on a spec with invariants that do not suffice."""
     attempt = attempt_with(one, found, options, Observer(call.advance))
     inferred = unfinished(one, found, attempt, options, call.advance)
-    return with_likely_step(structs.replace(attempt, inferred=inferred), options, call.advance)
+    report = explained(one, structs.replace(attempt, inferred=inferred))
+    return with_likely_step(report, options, call.advance)
 
 
 def _placed(one: Compiled, invariants: Sequence[Declaration]) -> str:

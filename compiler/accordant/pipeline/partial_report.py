@@ -7,6 +7,7 @@ from functools import cache, partial
 
 from msgspec.structs import replace
 
+from accordant.describe.proofs.news import in_words
 from accordant.describe.proofs.verify import provisional_step, verification, with_verdicts
 from accordant.document.proofs import ProvisionalStep, Verification
 from accordant.document.status import UNFINISHED
@@ -45,7 +46,9 @@ class Stream:
         call = run.call
         self.details = run.settings.details or run.settings.profile
         self.ended = False
-        self.observer = Observer(call.advance, self._add, self._reach, self._fail, call.warn)
+        self.observer = Observer(
+            call.advance, self._add, self._reach, self._fail, in_words(call.warn)
+        )
         self._one = one
         self._call = call
         self._only = run.settings.only

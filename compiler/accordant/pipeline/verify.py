@@ -18,6 +18,7 @@ from typing import TYPE_CHECKING
 from msgspec.structs import replace
 
 from accordant.deadline import Account, OutOfTime, budget, limited, phase, reporting
+from accordant.describe.proofs.news import in_words
 from accordant.describe.proofs.verify import verification
 from accordant.document.proofs import Verification
 from accordant.errors import UsageError
@@ -128,7 +129,7 @@ def _document(
         from accordant.pipeline.upgrades.modes import check_upgrade, upgrade_document
 
         declared = not settings.previous  # `--from` omits the verdicts on the spec by itself
-        unheard = Observer(call.advance, announce=call.warn)
+        unheard = Observer(call.advance, announce=in_words(call.warn))
         first = alone if declared else partial(report_on, one, observer=unheard, is_upgrade=True)
         with failed_searches() as failed:
             upgrade = check_upgrade(run, plan, first, run_stages)
@@ -227,6 +228,10 @@ def run_stages(
             report = limit.interrupted(model, options.only, report_so_far(state))
         else:
             report = final_report(state)
+        if report.inferred.is_postponed or report.inferred.attempt is not None:
+            from accordant.describe.proofs.infer import explained
+
+            report = explained(one, report)
         deep = state.search and state.search.novelty.bound
         return replace(report, seconds=time.monotonic() - start, deep=deep)
 

@@ -4,13 +4,31 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import dataclass, replace
-from typing import Final, TypeAlias
+from typing import Final, NamedTuple, TypeAlias
 
 from accordant.model.system import Model
-from accordant.verdict import ObligationResult, Result
+from accordant.verdict import Obligation, ObligationResult, OpenPart, Result
 
 Progress: TypeAlias = Callable[[int, int, str], None]
 """Called with how much is done, of how much, and a description of the current work."""
+
+
+class Exhausted(NamedTuple):
+    """Inference has no candidates left for some `claims`. The search has so many more `seconds`."""
+
+    claims: frozenset[str]
+    seconds: float
+
+
+class StillOpen(NamedTuple):
+    """The solver begins its longest attempts at a `part` of an `obligation`."""
+
+    model: Model
+    obligation: Obligation
+    part: OpenPart
+
+
+News: TypeAlias = Exhausted | StillOpen | str
 
 
 def _ignore(*news: object) -> None:
@@ -30,7 +48,7 @@ class Observer:
     step: Callable[[Model, ObligationResult], None] = _ignore
     """Gets a counterexample to induction while the search for a proof continues, and later ones
     that satisfy more lemmas."""
-    announce: Callable[[str], None] = _ignore
+    announce: Callable[[News], None] = _ignore
     """Gets a note on the work that follows, such as the long search after inference."""
 
     def without_verdicts(self) -> Observer:

@@ -4,6 +4,7 @@ from pathlib import Path
 
 import pytest
 from accordant.describe.proofs.failure import failure_of
+from accordant.describe.proofs.infer import explained
 from accordant.describe.spellings.advice import spelling_advice
 from accordant.inference.find import Found
 from accordant.pipeline.proof.claims import VerifyOptions, decide_claims
@@ -71,7 +72,7 @@ def test_the_advice_is_reported_only_when_inference_has_failed():
     inferred = unfinished(
         one, Found((), False, "time ran out", out_of_time=True), report, options, lambda *told: None
     )
-    advice = failure_of(replace(report, inferred=inferred), "a.accord").advice
+    advice = failure_of(explained(one, replace(report, inferred=inferred)), "a.accord").advice
     assert advice.index("`invariant NAME: ") < advice.index("counts messages")
 
 

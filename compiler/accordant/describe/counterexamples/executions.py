@@ -19,7 +19,7 @@ from accordant.describe.counterexamples.clocks import milliseconds
 from accordant.describe.counterexamples.histories import history_lines
 from accordant.describe.counterexamples.links import duplicated
 from accordant.describe.counterexamples.states import Change, Painter, added, call, changes
-from accordant.describe.counterexamples.variables import bound_value, unnumbered
+from accordant.describe.counterexamples.variables import bound_value
 from accordant.document.common import Call
 from accordant.finite.domains.integers import has_integers
 from accordant.finite.domains.naming import Naming
@@ -27,6 +27,7 @@ from accordant.finite.evaluate import evaluate
 from accordant.finite.runs.histories import value_text
 from accordant.finite.steps.successors import apply, machine
 from accordant.finite.structure import Row, Structure, Value
+from accordant.model.bookkeeping import unnumbered
 from accordant.model.clocks import NANOSECONDS, REAL_TIME
 from accordant.model.layout import Flat, flat_text, symbols_in
 from accordant.model.sorts import EnumSort, IntegerSort, ListSort, MapSort, OrderedSort, SetSort

@@ -6,7 +6,7 @@ import re
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass
 
-from accordant.describe.counterexamples.variables import renamed_locals, unnumbered
+from accordant.model.bookkeeping import renamed_locals, unnumbered
 from accordant.model.calls import Task
 from accordant.model.system import Model
 from accordant.typecheck.tasks.names import ANSWERED, AWAITS, DELAYED, IDLE

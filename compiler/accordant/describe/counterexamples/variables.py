@@ -14,13 +14,11 @@ from typing import Final
 from accordant.describe.proofs.graph import without_prose
 from accordant.diagnostics import Source, Span, SpecError
 from accordant.frontend import bound_shapes
-from accordant.model.calls import Task
+from accordant.model.bookkeeping import unnumbered
 from accordant.model.layout import Flat, flat_text, leaves
-from accordant.model.system import Model
 from accordant.typecheck.tree.checked import Binding
 
 _DEFINITION: Final = re.compile(r"(?m)^([ \t]*)(?:definition|function) (\w+).*(?:\n\1[ \t].*|\n$)*")
-_NUMBER: Final = re.compile(r"_\d+$")
 
 
 def written_instance(
@@ -64,28 +62,6 @@ def _shapes(source: Source) -> list[tuple[Binding, Flat]]:
         return bound_shapes(source)
     except SpecError:  # an imported file need not be a whole spec
         return []
-
-
-def unnumbered(name: str) -> str:
-    """Return a name without the number that tells it apart from another one."""
-    return _NUMBER.sub("", name)
-
-
-def renamed_locals(model: Model, task: Task) -> set[str]:
-    """Return the locals of a task that got a number, since another one has their name."""
-    names = (variable.rpartition(".")[2] for variable in (*task.variables, *task.ghosts))
-    numbered = {name for name in names if name != unnumbered(name)}
-    if not numbered:
-        return numbered
-    spans = (action.span for action in model.actions if action.role == task.role)
-    sources = {span.source.text for span in spans if span is not None}
-    # A word after a dot may be a use of the numbered name, in a named invariant.
-    return numbered.difference(*map(_undotted_words, sources))
-
-
-@lru_cache(4)
-def _undotted_words(text: str) -> frozenset[str]:
-    return frozenset(re.findall(r"(?<![.\w])\w+", text))
 
 
 def _words(text: str, span: Span | None) -> set[str]:

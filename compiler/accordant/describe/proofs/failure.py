@@ -3,19 +3,18 @@
 from __future__ import annotations
 
 import math
-import re
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 
 from accordant.describe import common
 from accordant.describe.counterexamples.calls import part_of, title
-from accordant.describe.counterexamples.variables import renamed_locals
 from accordant.describe.proofs.graph import Node, needed_by, proof_graph, results_of
 from accordant.describe.proofs.hidden_exists import hidden_exists
 from accordant.describe.proofs.late_effects import late_effects
 from accordant.describe.proofs.next_line import assert_to_write, invariant_to_write, step_name
 from accordant.describe.proofs.open_claims import failing_steps, stated_name
 from accordant.describe.proofs.outline_advice import ADD, already_excluded, line_of, remedy
+from accordant.model.bookkeeping import is_bookkeeping
 from accordant.model.system import Action, Model
 from accordant.prove.obligations import uses_sums
 from accordant.report.text.instances import a_few
@@ -138,7 +137,7 @@ def _other_spelling(report: Report, chosen: ObligationResult | None) -> str:
 
 def _is_late(report: Report, chosen: ObligationResult | None) -> bool:
     """Whether the time limit has ended the work on a proof that lacks more than a quorum fact."""
-    if report.inferred.facts or (chosen is not None and lacks_fact(chosen)):
+    if report.inferred.facts or (chosen is not None and chosen.lacks_fact):
         return False
     if report.inferred.is_late:
         return True
@@ -187,7 +186,7 @@ def _priority(
         return (
             isinstance(result.verdict, Refuted),
             _is_understood(result),
-            bool(report.inferred.facts) and lacks_fact(result),
+            bool(report.inferred.facts) and result.lacks_fact,
             id(result) in current,
             not (is_derived and is_of_late_call(name)),  # its outline fails there too
             is_derived,  # it is why an outline fails
@@ -200,27 +199,9 @@ def _priority(
     return priority
 
 
-def is_bookkeeping(model: Model, text: str) -> bool:
-    """Whether a lemma names an answer under way, a late call or a local that has got a number.
-
-    Users write an outline instead.
-    """
-    names = (name.removeprefix(f"{task.role}.") for task in model.tasks for name in task.mailbox)
-    patterns = [rf"\.{re.escape(name)}\b" for name in names]
-    patterns += (rf"\.{name}\b" for task in model.tasks for name in renamed_locals(model, task))
-    if model.calls:
-        patterns.append(r"\bdelayed\(")
-    return any(re.search(pattern, text) for pattern in patterns)
-
-
 def _is_late_effect(model: Model, action: Action | None) -> bool:
     part = None if action is None else part_of(model, action)
     return part is not None and part[1] == "lands"
-
-
-def lacks_fact(result: ObligationResult) -> bool:
-    """Whether an obligation fails only with quorums that do not meet their thresholds."""
-    return isinstance(result.verdict, Refuted) and not result.verdict.counterexample.real
 
 
 def _search(report: Report) -> tuple[NotReached | None, tuple[str, ...]]:
@@ -272,12 +253,12 @@ def _line_for(report: Report, chosen: ObligationResult, nodes: Mapping[str, Node
     """Return what to write for an obligation that has failed, or is undecided as a whole."""
     obligation, node = chosen.obligation, nodes[chosen.obligation.name]
     model, action = _model_with(report, node), obligation.action
-    if lacks_fact(chosen) and uses_sums(report.model):
+    if chosen.lacks_fact and uses_sums(report.model):
         return (
             "The prover does not relate a count to a quorum. Keep the nodes in a set, and test "
             "`SET includes QUORUM`. If the spec does that, it lacks a `fact` about quorums."
         )
-    if lacks_fact(chosen):
+    if chosen.lacks_fact:
         return (
             "The proof needs a `fact` about these quorums, so add one. No invariant is missing: no "
             "small state like this has quorums that meet the thresholds."
@@ -321,7 +302,7 @@ def _what_to_run(
             advice = "No claim is known to fail. A run without `--quick` may prove what is open:"
             return advice, "verify"
         return "No claim is known to fail. Run:", *alone, "--profile"
-    if lacks_fact(chosen) or chosen.obligation.kind == "initial":
+    if chosen.lacks_fact or chosen.obligation.kind == "initial":
         return "Then run:", *alone
     if inferred.out_of_time and not has_tasks:
         return _more_time(report, "Inference may still find the missing invariant.")

@@ -2,17 +2,19 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection
 from typing import TYPE_CHECKING
+
+from msgspec.structs import replace
 
 from accordant.describe.common import spec_header
 from accordant.describe.proofs.verify import verification
+from accordant.describe.spellings.advice import spelling_advice
 from accordant.document.proofs import Inference, Lemma
 from accordant.frontend import Compiled
 from accordant.prove.lemmas.declaration import claims, text_of
 from accordant.report.text.infer import notes
 from accordant.report.text.layout import wrapped
-from accordant.verdict import Report
+from accordant.verdict import Proved, Report
 
 if TYPE_CHECKING:
     from accordant.inference.find import Found
@@ -38,21 +40,33 @@ def inference(one: Compiled, found: Found, failed: Report | None) -> Inference:
     )
 
 
+def explained(one: Compiled, report: Report) -> Report:
+    """Return a report with the notes and the advice on inference that has not proved a spec.
+
+    A claim that the report has proved gets no advice, even if the attempt has not proved it again.
+    """
+    inferred = report.inferred
+    if inferred.is_postponed:
+        inferred = replace(inferred, notes=(*inferred.notes, *_postponed_notes(report)))
+    elif (attempt := inferred.attempt) is not None:
+        failing = {result.property.name for result in attempt.properties if result.fails}
+        failing -= {r.property.name for r in report.properties if r.status == "proved"}
+        open_ = (r.obligation for r in attempt.obligations if not isinstance(r.verdict, Proved))
+        steps = [goal.action.span for goal in open_ if goal.action and goal.name in failing]
+        inferred = replace(
+            inferred,
+            notes=(*inferred.notes, *notes(inferred.reason, inferred.inductive)),
+            spellings=spelling_advice(one.protocol, failing, steps),
+        )
+    return replace(report, inferred=inferred)
+
+
 def unfinished_notes(one: Compiled, found: Found) -> tuple[str, ...]:
-    """Return, in lines, what a search that did not complete a proof has found."""
-    declarations = text_of(found.invariants) if found.invariants else ""
-    return tuple(notes(found.reason, declarations, _state(one, found)))
+    """Return, in lines, why a search did not complete a proof."""
+    return tuple(notes(found.reason, "", _state(one, found)))
 
 
-def exhausted_note(names: Collection[str], seconds: float) -> str:
-    """Return the message that inference has ended, while the search for executions has time."""
-    return (
-        f"note: inference has run out of candidates for {', '.join(sorted(names))}. "
-        f"Only the search for a bug goes on, for up to {seconds:.0f} s; `--search` shortens it."
-    )
-
-
-def postponed_notes(report: Report) -> tuple[str, ...]:
+def _postponed_notes(report: Report) -> tuple[str, ...]:
     """Return why the open claims of a refuted spec have no inferred invariants."""
     names = [result.property.name for result in report.properties if result.status == "unknown"]
     names = [name for name in names if name not in report.inferred.derived]

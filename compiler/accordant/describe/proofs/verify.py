@@ -14,7 +14,7 @@ from accordant.describe.common import place, range_of
 from accordant.describe.counterexamples.calls import title
 from accordant.describe.counterexamples.variables import written_instance
 from accordant.describe.proofs.causes import cause_of
-from accordant.describe.proofs.failure import Failure, failure_of, is_bookkeeping
+from accordant.describe.proofs.failure import Failure, failure_of
 from accordant.describe.proofs.graph import Node, claim_text, proof_graph
 from accordant.describe.proofs.hidden_exists import hidden_exists
 from accordant.describe.proofs.liveness_proof import liveness_proof, proof_text
@@ -23,6 +23,7 @@ from accordant.diagnostics import Diagnostic, Span
 from accordant.document import proofs as doc
 from accordant.document.common import Exclusion, Execution, Witness
 from accordant.model.assumptions import Assumed, of_claim, of_model, of_start, written
+from accordant.model.bookkeeping import is_bookkeeping
 from accordant.model.claims import assertions_of
 from accordant.model.layout import symbols_in
 from accordant.model.system import Axiom, Eventuality, Linearizability, Model, Possibility

@@ -14,7 +14,8 @@ from typing import Final
 from msgspec import structs
 
 from accordant.deadline import OutOfTime, allowance, limited, time_left
-from accordant.describe.proofs.failure import failure_of, is_bookkeeping
+from accordant.describe.proofs.failure import failure_of
+from accordant.model.bookkeeping import is_bookkeeping
 from accordant.finite.evaluate import TooManyIntegers
 from accordant.finite.steps.successors import machine
 from accordant.finite.structure import Structure

@@ -8,7 +8,6 @@ from dataclasses import replace
 from msgspec import structs
 
 from accordant.deadline import enter_phase, time_left
-from accordant.describe.proofs.failure import lacks_fact
 from accordant.diagnostics import SpecError
 from accordant.frontend import Compiled, abstracted
 from accordant.pipeline.proof.claims import decide_claims, try_claims
@@ -126,7 +125,7 @@ def missing_facts_of(
 
     `report` is on the spec with the `lemmas`. The facts are those in the new proofs' unsat cores.
     """
-    lacking = [*filter(lacks_fact, report.obligations)]
+    lacking = [result for result in report.obligations if result.lacks_fact]
     seconds = min(_FACT_SECONDS, time_left() / 2)
     if not lacking or report.status == "refuted" or seconds < LEAST_SECONDS:
         return ()

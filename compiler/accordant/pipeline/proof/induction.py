@@ -34,7 +34,7 @@ from accordant.prove.hypotheses.advice import advised, lacks_hints
 from accordant.prove.hypotheses.corollaries import Corollaries
 from accordant.prove.hypotheses.used_assumptions import work_of
 from accordant.prove.obligations import Obligations, uses_sums
-from accordant.prove.observer import NOBODY, Observer
+from accordant.prove.observer import NOBODY, Observer, StillOpen
 from accordant.prove.options import VerifyOptions
 from accordant.prove.quorums.facts import prove_facts, usable
 from accordant.prove.request import Stopping, Strategy
@@ -445,11 +445,9 @@ class Induction:
 
     def _note_part(self, obligation: Obligation, part: OpenPart) -> None:
         """Say at once what would help, since the attempts that follow can take minutes."""
-        from accordant.describe.proofs.next_line import early_note
-
         is_stated = obligation.name not in self.lemmas.names
         if self._until is None and is_stated and not self._open_parts:
-            self.observer.announce(early_note(self.model, obligation, part))
+            self.observer.announce(StillOpen(self.model, obligation, part))
         self._open_parts[obligation.key] = part
 
     def _derive(self, answers: list[Answer], found: Mapping[int, Verdict], effort: Effort) -> None:

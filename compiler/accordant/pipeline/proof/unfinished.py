@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Collection, Sequence
+from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import replace
 from typing import TYPE_CHECKING
@@ -11,13 +11,11 @@ from typing import TYPE_CHECKING
 from msgspec import structs
 
 from accordant.deadline import Deadline, OutOfTime, limited, time_left
-from accordant.describe.proofs.failure import is_bookkeeping
-from accordant.describe.proofs.infer import unfinished_notes
-from accordant.describe.spellings.advice import spelling_advice
 from accordant.diagnostics import SpecError
 from accordant.finite.steps.successors import apply
 from accordant.finite.structure import Structure
 from accordant.frontend import Compiled
+from accordant.model.bookkeeping import is_bookkeeping
 from accordant.model.system import Model, Property
 from accordant.model.term import symbols_of
 from accordant.modelcheck.confirm import confirm_step
@@ -239,22 +237,13 @@ def unfinished(
     attempt: Report,
     options: VerifyOptions,
     progress: Progress,
-    proved: Collection[str] = (),
 ) -> Inferred:
-    """Return what is reported of a search that did not complete the proof.
-
-    Its notes omit the derived lemmas, which a report lists by themselves. The claims that were
-    `proved` before the search get no advice, even if the `attempt` has not proved them again.
-    """
+    """Return what is reported of a search that did not complete the proof."""
     found = worth_stating(one, found, options.seed, progress)
     own = tuple(lemma for lemma in found.invariants if not lemma.derived)
     likely = (Property("invariant", "a likely lemma", formula) for formula in found.likely)
-    failing = {result.property.name for result in attempt.properties if result.fails}
-    failing.difference_update(proved)
-    open_ = (r.obligation for r in attempt.obligations if not isinstance(r.verdict, Proved))
-    steps = [goal.action.span for goal in open_ if goal.action and goal.name in failing]
     return Inferred(
-        notes=unfinished_notes(one, replace(found, open=None, invariants=own)),
+        inductive=text_of(own) if own else "",
         reason=found.reason or "the prover gave up",
         likely=tuple(likely),
         stalled=found.stalled,
@@ -265,7 +254,6 @@ def unfinished(
         nearly=named(_to_paste(one, found)),
         exhausted=found.exhausted,
         facts=named(missing_facts_of(one, found.invariants, attempt, options)),
-        spellings=spelling_advice(one.protocol, failing, steps),
     )
 
 
@@ -279,8 +267,7 @@ def with_some_proved(
     open_ = [r.property.name for r in report.properties if r.status == "unknown"]
     chosen = replace(options, only=(*open_, *(d.name for d in claims(found.invariants))))
     attempt = attempt_with(one, found, chosen, observer)
-    proved = [r.property.name for r in report.properties if r.status == "proved"]
-    inferred = unfinished(one, found, attempt, options, progress, proved)
+    inferred = unfinished(one, found, attempt, options, progress)
     report = structs.replace(report, inferred=inferred)
     again = {r.property.name: r for r in attempt.properties if r.property.name in open_}
     if all(name in again and again[name].status == "proved" for name in open_):

@@ -13,7 +13,6 @@ from typing import TYPE_CHECKING
 from msgspec import structs
 
 from accordant.deadline import Deadline, allowance, budget, time_left
-from accordant.describe.proofs.infer import exhausted_note
 from accordant.diagnostics import SpecError
 from accordant.frontend import Compiled
 from accordant.heuristics import heuristic
@@ -31,7 +30,7 @@ from accordant.pipeline.proof.stages.budget import LEAST_SECONDS
 from accordant.pipeline.proof.stages.last_run import earlier_formulas, record
 from accordant.pipeline.proof.stages.state import SpecState, with_answers
 from accordant.prove.lemmas.declaration import Declaration
-from accordant.prove.observer import Progress
+from accordant.prove.observer import Exhausted, Progress
 from accordant.prove.options import VerifyOptions
 from accordant.stopwatch import timed
 from accordant.verdict import TIME_RAN_OUT, Inferred, Reachable, Report, Unknown
@@ -191,7 +190,7 @@ def _finish_search(
         more = state.budget.long_search_in_all(state.one.model) - search.work
     left = min(state.budget.long_search, more, until.remaining)
     if found.exhausted and not search.has_ended and left > _NOTICEABLE:
-        state.observer.announce(exhausted_note(open_ - {*found.proved}, left))
+        state.observer.announce(Exhausted(frozenset(open_ - {*found.proved}), left))
     state.progress(0, 1, "searching for a counterexample to the unproved properties")
     with timed(Stage.SEARCH):
         search.wait(until.remaining, max(0.0, more))

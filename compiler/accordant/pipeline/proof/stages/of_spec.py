@@ -14,7 +14,6 @@ from typing import Final
 from msgspec import structs
 
 from accordant.cache import RunCache
-from accordant.describe.proofs.infer import postponed_notes
 from accordant.frontend import Compiled
 from accordant.model.claims import selects_all
 from accordant.model.system import Model
@@ -109,8 +108,7 @@ def final_report(state: SpecState) -> Report:
         from accordant.pipeline.proof.unfinished import beside_derived
 
         # What inference has to say about the other claims would only distract from the bug.
-        notes = postponed_notes(report) if state.uses_inferred else ()
-        inferred = beside_derived(Inferred(notes=notes), state.derived)
+        inferred = beside_derived(Inferred(is_postponed=state.uses_inferred), state.derived)
         report = structs.replace(report, inferred=inferred)
     state.verdicts.finish(report)
     return report
