@@ -53,7 +53,6 @@ from accordant.verdict import (
     PropertyResult,
     Proved,
     Reachable,
-    Refuted,
     Report,
     ScenarioResult,
 )
@@ -453,23 +452,12 @@ class _Verification:
             and isinstance(result.verdict, Reachable)
         }
 
-    @property
-    def _claim_search(self) -> float:
-        """The most work for one claim."""
-        work = self.options.claim_search_seconds
-        if self.known.search is None:
-            return work
-        results = self.induction.answered.values()
-        has_step = any(isinstance(one.verdict, Refuted) for one in results)
-        open_ = unproved_in(results) - self.induction.lemmas.postponed
-        return self.policy.claim_search(work, len(open_), has_step=has_step)
-
     def _look(self, names: Sequence[str]) -> None:
         """Have a first look for executions that break several claims at once."""
         names = [name for name in names if name not in self._led_to] if len(names) > 1 else []
         if len(names) > 1:
             self.progress(0, 1, f"searching for counterexamples to {names[0]} and others")
-            work = min(self.options.search_seconds, self._claim_search)
+            work = min(self.options.search_seconds, self.options.claim_search_seconds)
             with heuristic("the search on the evaluator"):
                 self.induction.search.look(names, work / 4 * len(names))
 
@@ -480,7 +468,7 @@ class _Verification:
         # What the user wants and a step breaks is worth more work than what the induction
         # needs, and than what is only left unproved since it depends on something else.
         share = 1.0 if fails and property_.kind != "invariant" else 0.25
-        work = min(self.options.search_seconds * share, self._claim_search)
+        work = min(self.options.search_seconds * share, self.options.claim_search_seconds)
         if work <= 0 and (earlier := self.known.search) is not None:
             bound = "random executions" if earlier.has_begun else "a few short executions"
             if (searched := self.policy.earlier_search(bound)) is not None:

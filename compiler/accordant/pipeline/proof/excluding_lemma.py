@@ -15,12 +15,12 @@ from msgspec import structs
 
 from accordant.deadline import OutOfTime, allowance, limited, time_left
 from accordant.describe.proofs.failure import failure_of
-from accordant.model.bookkeeping import is_bookkeeping
 from accordant.finite.evaluate import TooManyIntegers
 from accordant.finite.steps.successors import machine
 from accordant.finite.structure import Structure
 from accordant.inference.derived.stating import Writer
 from accordant.inference.sampled_facts import Sampled
+from accordant.model.bookkeeping import is_bookkeeping
 from accordant.model.system import Model
 from accordant.model.term import Term, symbols_of
 from accordant.prove.counterexample import goal_of

@@ -76,10 +76,6 @@ class Policy:
         """Whether each open claim gets a search after these, if their usual work is `both`."""
         return True
 
-    def claim_search(self, work: float, open_claims: int, *, has_step: bool) -> float:
-        """Return the most work for the search of one claim, after the first searches."""
-        return work
-
     def earlier_search(self, bound: str) -> str | None:
         """Return what the report says was searched, if a claim gets no search of its own."""
         return None

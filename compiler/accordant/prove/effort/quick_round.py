@@ -153,13 +153,11 @@ class QuickRound(Quick):
             return 0.0, 0.0
         if self._has_searched_code or self._is_repeated:
             return 0.0, first
-        return super().first_searches(first, both)
+        return super().first_searches(first, inf if self.is_hurried else both)
 
-    def claim_search(self, work: float, open_claims: int, *, has_step: bool) -> float:
-        """In a large round, only a new failing step earns it, and the open claims share it."""
-        if not self.is_hurried:
-            return work
-        return work / open_claims if has_step and not self._is_repeated else 0.0
+    def searches_each_claim(self, both: float) -> bool:
+        """In a large round it would compile the spec again, with its lemmas."""
+        return not self.is_hurried and super().searches_each_claim(both)
 
     def earlier_search(self, bound: str) -> str | None:
         """See `Policy`."""

@@ -85,8 +85,10 @@ class Budget:
 
     def looks(self, model: Model) -> tuple[float, float]:
         """Return the work of the search's first look before lemmas are derived, and after that."""
-        both = min(usual_work(model), self.options.search_seconds)
-        return self.options.policy.first_searches(min(both, _FIRST_SEARCH), both)
+        most = self.options.search_seconds
+        both = min(usual_work(model), most)
+        before, after = self.options.policy.first_searches(min(both, _FIRST_SEARCH), both)
+        return before, min(after, most - before)
 
     def claim_search(self, model: Model) -> float:
         """Return the work of the search for each open claim, before inference."""
