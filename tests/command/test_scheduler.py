@@ -7,6 +7,7 @@ import accordant
 import pytest
 from accordant.deadline import meter, spend
 from accordant.options.stages import Stage
+from accordant.pipeline.proof.stages import selection
 from accordant.pipeline.proof.stages.budget import Budget
 from accordant.pipeline.proof.stages.of_spec import ENGINES, first_state
 from accordant.pipeline.proof.stages.scheduler import Engine, ProofState, run
@@ -142,3 +143,16 @@ def test_a_further_invariant_leaves_a_proved_claim_proved(
     (path := tmp_path / "spec.accord").write_text(PINGS + invariant)
     result = accordant.verify(path, jobs=1, cache=False, quick=True, search=0.1)
     assert (result.claim("good").status, result.claim("more").status) == ("proved", status)
+
+
+def test_a_scenario_is_decided_before_the_lemmas_use_up_the_time(tmp_path, monkeypatch):
+    def select(*arguments, **options):
+        monkeypatch.setattr("accordant.modelcheck.scenarios.check.decide", None)
+        return usual(*arguments, **options)
+
+    usual = selection.select
+    monkeypatch.setattr(selection, "select", select)
+    scenario = "scenario normal:\n    with n: Node\n    n: request Go\n    expect n.a = 1\n"
+    (path := tmp_path / "spec.accord").write_text(PINGS + scenario)
+    result = accordant.verify(path, jobs=1, cache=False)
+    assert (result.status, result.claim("normal").status) == ("proved", "happens")

@@ -21,7 +21,7 @@ class Stage(StrEnum):
     """Prove with the lemmas of the last run, although the claims have changed."""
 
     SCENARIOS = "scenarios"
-    """Check the scenarios that expect a violation."""
+    """Check the scenarios, first those that expect a violation."""
 
     DERIVED = "derived-lemmas"
     """Read candidate lemmas off the code, and select those that the claims need."""

@@ -12,7 +12,8 @@ from typing import TYPE_CHECKING, Protocol
 from accordant.verdict import Key, Reachable
 
 if TYPE_CHECKING:
-    from accordant.model.system import Eventuality, Model, Property
+    from accordant.model.system import Eventuality, Model, Property, Scenario
+    from accordant.model.term import Symbol
     from accordant.searches import NoveltySearch, Search, Survey
     from accordant.verdict import EventualityResult, ScenarioResult
 
@@ -35,7 +36,11 @@ class Findings:
     lassos: dict[str, EventualityResult] = field(default_factory=dict)
     """The refutations of `eventually` claims, by their names."""
     scenarios: tuple[ScenarioResult, ...] = ()
-    """The verdicts of a first look."""
+    """The verdicts of a first look at those that expect a violation."""
+    decided_scenarios: dict[tuple[tuple[Symbol, ...], Scenario], ScenarioResult] = field(
+        default_factory=dict
+    )
+    """The final verdicts on others, by the model's symbols, to which a lemma may add a history."""
     search: NoveltySearch | Search | None = None
     """The search that has looked for violations, which later ones of the same model continue."""
     paused: dict[str, Survey] = field(default_factory=dict)

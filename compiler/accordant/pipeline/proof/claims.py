@@ -150,6 +150,8 @@ class _Verification:
         for scenario in self.model.scenarios:
             if scenario.name in known:
                 found.append(known[scenario.name])
+            elif decided := self.known.decided_scenarios.get((self.model.symbols, scenario)):
+                found.append(decided)
             elif not only or scenario.name in only or scenario.expectation in only:
                 self.progress(0, 1, f"checking scenario {scenario.name}")
                 work, share = self.options.search_seconds, 1.0

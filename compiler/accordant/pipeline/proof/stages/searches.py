@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from typing import Final
 
 from accordant.deadline import budget
 from accordant.modelcheck.confirm import confirmed
@@ -10,20 +11,34 @@ from accordant.options.stages import Stage
 from accordant.pipeline.proof.claims import FIRST_CHECK
 from accordant.pipeline.proof.stages.state import SpecState
 
+_USUAL: Final = 2.0
+"""The work for a scenario that expects no violation. Most need a fraction of it."""
+
 
 def scenarios(state: SpecState) -> None:
-    """Check the scenarios that expect a violation of an open claim, until one leads there."""
+    """Have a first look at the scenarios, before a failing proof can use up the time.
+
+    Those that expect a violation come first, and one that leads there ends the look.
+    """
     model, options, findings = state.one.model, state.options, state.findings
-    names = state.open_claims if options.search or options.searches_before_lemmas else ()
+    if state.report is not None or not (options.search or options.searches_before_lemmas):
+        return
+    names = state.open_claims
+    chosen = [(one, FIRST_CHECK) for one in model.scenarios if one.expectation in names]
+    if options.search and options.instances and not options.only:
+        chosen += ((one, _USUAL) for one in model.scenarios if one.expectation not in names)
     with budget(state.budget.seconds(Stage.SCENARIOS)):
-        for scenario in model.scenarios if state.report is None else ():
-            if scenario.expectation in names and not findings.has_violation:
+        for scenario, work in chosen:
+            if not findings.has_violation:
                 from accordant.modelcheck.scenarios.check import decide
 
                 state.progress(0, 1, f"checking scenario {scenario.name}")
-                result = decide(model, scenario, min(options.search_seconds, FIRST_CHECK))
+                result = decide(model, scenario, min(options.search_seconds, work))
                 confirmed(model, result.verdict)
-                findings.scenarios += (result,)
+                if scenario.expectation in names:
+                    findings.scenarios += (result,)
+                elif result.status != "unknown":
+                    findings.decided_scenarios[model.symbols, scenario] = result
 
 
 def stuck_runs(state: SpecState) -> None:
