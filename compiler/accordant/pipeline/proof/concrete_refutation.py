@@ -1,10 +1,10 @@
 """When the search for stuck runs gets its turns at an `eventually`.
 
-Zones are slow or refuse where a service's rows hold times, so there it runs first: briefly before
-any proof is looked for, and longer before model checking. In other specs with services or
-clocks, and on a stable network, it runs only if model checking has left the claim open. A claim
-on a stable network also gets a turn before inference, since hard proofs of safety can use up all
-the time before its own turn comes.
+Where a service's rows hold times, model checking refuses the claim. There it runs first: briefly
+before any proof is looked for, and longer afterwards. In other specs with services or clocks, and
+on a stable network, it runs only if model checking has left the claim open. A claim on a stable
+network also gets a turn before inference, since hard proofs of safety can use up all the time
+before its own turn comes.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Confirms with concrete times that a run is stuck, without zones or bounds on integers.
+"""Confirms with concrete times that a run is stuck, without bounds on integers.
 
 The simulator proposes the run; see `pipeline/proof/stuck_runs.py`. `lassos` repeats it in the
 model, and `recurrence` has Z3 show that the goal stays away for ever. Only that confirmation
