@@ -81,7 +81,6 @@ PARTS: Final[dict[str, Stubbed | Rows]] = {
         "modelcheck.liveness.new_values.lasso_search.search", lambda *_: Findings()
     ),
     # Sources of inferred lemmas.
-    "first-try": Stubbed("inference.first_try.first_try", _none),
     "general": Stubbed("inference.counterexample_sources.General._search", _no_proof),
     "bounded": Stubbed("inference.counterexample_sources.Bounded._search", _no_proof),
     "log-schema": Stubbed("inference.counterexample_sources.find_log", _none),

@@ -69,7 +69,7 @@ def test_the_other_searches_and_the_proof_go_on(tmp_path, monkeypatch, text, sta
 def test_a_failure_of_inference_leaves_a_report(tmp_path, monkeypatch):
     monkeypatch.setattr(portfolio, "find_in_parallel", failing(KeyError("atom")))
     monkeypatch.setattr(SymbolicSearch, "violation", failing(KeyError("layer")))
-    skipped = ["derived-lemmas", "first-inference"]
+    skipped = ["derived-lemmas"]
     result = verified(tmp_path, RIGHT, skip=skipped, search=4)
     assert result.exit_code in (1, 3)
     assert any(note.startswith("inference has failed") for note in notes(result))

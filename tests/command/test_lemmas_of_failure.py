@@ -60,7 +60,6 @@ def after_inference(monkeypatch, text, found, **options):
     """Return the result of `verify` if inference ends with what is `found`."""
     monkeypatch.setattr(inference, "_find", lambda *_: found)
     monkeypatch.setattr(inference, "_attempts", lambda *_: found)
-    monkeypatch.setattr("accordant.inference.first_try.first_try", lambda *_: None)
     return accordant.verify(written(text), search=0.1, jobs=1, cache=False, **options)
 
 

@@ -1,7 +1,5 @@
 """What `verify` tries first, what it keeps after an edit, and when it stops."""
 
-import subprocess
-import sys
 import tomllib
 from dataclasses import dataclass
 from pathlib import Path
@@ -12,8 +10,6 @@ import pytest
 from accordant.cache import Cache
 from accordant.frontend import compile_file
 from accordant.inference import find, patience
-from accordant.inference.first_try import first_try
-from accordant.inference.source import Options
 from accordant.options.settings import VerifySettings
 from accordant.pipeline.proof.claims import VerifyOptions
 from accordant.pipeline.proof.finishing import infer_seconds
@@ -58,22 +54,7 @@ def forbidden(*arguments, **keywords):
 
 def forbid_searches_for_lemmas(monkeypatch):
     monkeypatch.setattr(inference, "_find", forbidden)
-    monkeypatch.setattr("accordant.inference.first_try.first_try", forbidden)
     monkeypatch.setattr(selection, "select", forbidden)
-
-
-@pytest.mark.ci
-def test_a_small_spec_is_proved_without_compiling_c(tmp_path, monkeypatch):
-    monkeypatch.setenv("ACCORDANT_CACHE", str(tmp_path))
-    line = [sys.executable, "-m", "accordant", "verify", EDITS / "election.accord", "--jobs=1"]
-    assert "inferred invariants" in subprocess.check_output(line, text=True)
-    assert (tmp_path / "reports").exists()
-    assert not (tmp_path / "native").exists()
-
-
-def test_the_first_try_proves_nothing_of_a_broken_spec(tmp_path):
-    (path := tmp_path / "spec.accord").write_text(ELECTION.replace("durable ", ""))
-    assert first_try(compile_file(path).model, Options(), lambda text: None) is None
 
 
 @pytest.mark.parametrize(
@@ -97,7 +78,7 @@ def test_a_shallow_bug_comes_before_any_lemma_and_its_fix_has_the_old_ones(verif
 @pytest.mark.usefixtures("without_derived_lemmas")
 def test_a_new_claim_that_is_open_leaves_the_old_one_proved(verify, monkeypatch):
     verify(ELECTION)
-    result = verify(ELECTION + ASKED, quick=True, skip="first-inference")
+    result = verify(ELECTION + ASKED, quick=True)
     verdicts = {claim["name"]: claim["status"] for claim in result.data["properties"]}
     assert (verdicts["one_leader"], verdicts["asked"]) == ("proved", "unknown")
 
@@ -105,7 +86,7 @@ def test_a_new_claim_that_is_open_leaves_the_old_one_proved(verify, monkeypatch)
 @pytest.mark.ci
 def test_a_proof_that_has_no_time_left_for_inference_says_so(verify, monkeypatch):
     monkeypatch.setattr(budget.Budget, "unreserved_seconds", lambda self: 0.5)
-    assert "time ran out" in verify(ELECTION, skip="first-inference").text
+    assert "time ran out" in verify(ELECTION).text
 
 
 @pytest.mark.ci
@@ -206,7 +187,7 @@ def test_inference_starts_from_the_lemmas_that_an_edit_has_left(verify, monkeypa
         return find.find(model, options)
 
     monkeypatch.setattr("accordant.inference.portfolio.find_in_parallel", search)
-    assert verify(ELECTION + ASKED, skip="first-inference").status == "proved"
+    assert verify(ELECTION + ASKED).status == "proved"
     assert seen
 
 
@@ -247,7 +228,7 @@ def test_a_search_stalls_when_no_further_claim_becomes_inductive(turns, stalled)
 @pytest.mark.usefixtures("without_derived_lemmas")
 def test_a_stalled_proof_stops_both_searches_and_says_so(verify, monkeypatch):
     shorten_patience(monkeypatch)
-    result = verify(REGISTRATION, timeout=3000, skip="first-inference")
+    result = verify(REGISTRATION, timeout=3000)
     assert result.status == "not inductive"
     assert "nothing had improved for a while" in result.text
 
@@ -272,7 +253,7 @@ def test_a_search_for_bugs_that_is_stopped_after_the_last_candidate_says_so(veri
     exhausted = find.Found((), False, "no candidates", exhausted=True)
     shorten_patience(monkeypatch)
     monkeypatch.setattr(inference, "_attempts", lambda *_: exhausted)
-    result = verify(REGISTRATION, timeout=3000, skip="first-inference")
+    result = verify(REGISTRATION, timeout=3000)
     assert "no candidates; nothing had improved for a while" in result.text
 
 

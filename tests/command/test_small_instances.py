@@ -24,7 +24,7 @@ role Node never crashes:
 """
 FALSE = "safety alone: forall a, b: Node: a.holds and b.holds implies a = b\n"
 TRUE = "safety caused: forall n: Node: n.knows implies exists m: Node: m.holds\n"
-LEMMAS = ["derived-lemmas", "first-inference"]
+LEMMAS = ["derived-lemmas"]
 
 
 def verify(tmp_path, text, **options):

@@ -69,7 +69,7 @@ def test_a_stage_that_overruns_the_limit_leaves_the_report_of_the_earlier_ones(
         raise OutOfTime
 
     monkeypatch.setattr("accordant.pipeline.proof.stages.inference._infer", overrun)
-    result = verify(tmp_path, POSITIVE, skip=["derived-lemmas", "first-inference"], search=0.1)
+    result = verify(tmp_path, POSITIVE, skip=["derived-lemmas"], search=0.1)
     assert "does not preserve never_negative" in result.text
     assert "the time limit was reached" in result.text
     assert result.status == "unknown"
@@ -147,7 +147,7 @@ def test_the_profile_names_nothing_that_the_spec_lacks(tmp_path):
 @pytest.mark.ci
 def test_inference_that_is_cut_short_is_unknown(monkeypatch):
     monkeypatch.setattr(budgets.Budget, "unreserved_seconds", lambda self: 0.5)
-    skipped = ["derived-lemmas", "first-inference"]
+    skipped = ["derived-lemmas"]
     result = accordant.verify(ELECTION, jobs=1, cache=False, skip=skipped, search=0.1)
     assert (result.status, result.exit_code) == ("unknown", 3)
 

@@ -43,7 +43,7 @@ role Node never crashes:
 eventually live: true leads to Db.done
 """
 OPEN = "safety caused: forall n: Node: n.heard implies exists m: Node: m.asked\n"
-WITHOUT_LEMMAS = ("--skip", "derived-lemmas", "--skip", "first-inference", "--search", "10")
+WITHOUT_LEMMAS = ("--skip", "derived-lemmas", "--search", "10")
 POSSIBLE = "possible live: forall n: Node: n.heard\n"
 ONLY_WITH_TWO = {
     "eventually": "eventually live: forall a, b: Node: a != b and a.asked leads to b.heard\n",

@@ -77,7 +77,7 @@ def test_an_outline_that_fails_does_not_make_late_calls_fail_too(verify):
 
 
 def test_a_fresh_value_is_followed_through_an_update_of_two_rows(verify):
-    assert verify(KEYS, skip="first-inference").ok
+    assert verify(KEYS).ok
 
 
 def test_a_step_names_all_variables_of_its_claim_and_a_profile_keeps_the_advice(verify):

@@ -26,9 +26,6 @@ class Stage(StrEnum):
     DERIVED = "derived-lemmas"
     """Read candidate lemmas off the code, and select those that the claims need."""
 
-    FIRST_INFERENCE = "first-inference"
-    """Try the provenance lemmas, which need no samples from C."""
-
     STUCK_RUNS = "stuck-runs"
     """Search for a livelock on a stable network, before hard proofs of safety use up the time."""
 

@@ -55,13 +55,9 @@ class Table(ABC):
 
 
 class Tables:
-    """Makes the tables of some atoms. `Table.flags` covers these; `number` adds others.
+    """Makes the tables of some atoms. `Table.flags` covers these; `number` adds others."""
 
-    `compiled`: whether to use C if there is a compiler.
-    """
-
-    def __init__(self, model: Model, atoms: Sequence[Atom], compiled: bool = True) -> None:
-        self._compiled = compiled
+    def __init__(self, model: Model, atoms: Sequence[Atom]) -> None:
         self._model, self._first, self._atoms = model, len(atoms), [*atoms]
         self._numbers = {atom: number for number, atom in enumerate(atoms)}
         self._programs: dict[frozenset[tuple[Sort, int]], Program] = {}
@@ -75,7 +71,7 @@ class Tables:
 
     def __call__(self, sample: Sample) -> Table:
         """Return the table of a sample. An atom is undefined if the sample lacks its symbols."""
-        compiled = library() if self._compiled else None
+        compiled = library()
         if compiled is None:
             return PlainTable(self._model, self._atoms, sample)
         sizes = frozenset(sample.sizes.items())

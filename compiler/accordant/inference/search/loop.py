@@ -113,19 +113,6 @@ class Search:
                 return Stuck(claim.name, None if self._explainer.gave_up else found)
         return None
 
-    def run_houdini(self) -> bool:
-        """Drop the first lemmas that are not inductive, and add none; return whether they suffice.
-
-        Raises `OutOfTime`.
-        """
-        self._add_origins()
-        while (broken := self._next_open()) is not None:
-            claim, _ = broken
-            if not isinstance(claim, Lemma):
-                return False
-            self._drop([claim])
-        return True
-
     def _add_origins(self) -> None:
         self._origins = dict.fromkeys(origins(self._evidence))
         self.argument.lemmas |= self._origins

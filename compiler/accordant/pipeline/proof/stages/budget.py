@@ -64,7 +64,7 @@ class Budget:
 
     @property
     def allows_inferred(self) -> bool:
-        """Whether inferred lemmas may be used. A quick run uses those that cost little."""
+        """Whether inferred lemmas may be used. A quick run uses those of earlier runs."""
         return self.infer_seconds >= LEAST_SECONDS
 
     @property

@@ -1,4 +1,4 @@
-"""Whole proofs that cost little to guess: those of earlier runs, and the first try at inference.
+"""Whole proofs that cost little to guess: those of earlier runs.
 
 A guess counts only if it proves every property. One that fails leaves no trace in the report.
 """
@@ -6,7 +6,6 @@ A guess counts only if it proves every property. One that fails leaves no trace 
 from __future__ import annotations
 
 from collections.abc import Sequence
-from functools import partial
 
 from accordant.diagnostics import SpecError
 from accordant.model.system import Model
@@ -54,18 +53,6 @@ def last_lemmas(state: SpecState) -> None:
     """Try the lemmas of the last run, unless the written proof has a report."""
     if state.uses_inferred and state.report is None:
         _accept(state, state.postponed or _with_last_lemmas(state))
-
-
-def first_inference(state: SpecState) -> None:
-    """Try the provenance lemmas of a small spec."""
-    if not (state.uses_inferred and state.needs_lemmas):
-        return
-    from accordant.inference.first_try import first_try
-    from accordant.inference.source import Options
-
-    options = Options(seed=state.options.seed, cache=state.options.cache)
-    if (found := first_try(state.one.model, options, partial(state.progress, 0, 1))) is not None:
-        try_inferred(state, found.invariants)
 
 
 def earlier_lemmas(state: SpecState) -> tuple[Declaration, ...]:

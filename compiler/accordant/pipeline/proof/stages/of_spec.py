@@ -6,7 +6,6 @@ so no stage that finds them is trusted.
 
 from __future__ import annotations
 
-import math
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import Final
@@ -40,10 +39,6 @@ def _first_look(state: SpecState) -> float:
     return state.budget.looks(state.one.model)[0]
 
 
-def _whole_look(state: SpecState) -> float:
-    return state.question.look
-
-
 def _deep_search(state: SpecState) -> float:
     return state.question.head_start if state.open_claims else 0.0
 
@@ -54,7 +49,6 @@ ENGINES: Final[Sequence[Engine[SpecState]]] = (
     Engine(Stage.LAST_RUN, guesses.last_lemmas),
     Engine(Stage.SCENARIOS, searches.scenarios, weight=4.0),
     Engine(Stage.DERIVED, written.derived_lemmas, weight=0.5, start=_first_look),
-    Engine(Stage.FIRST_INFERENCE, guesses.first_inference, weight=math.inf, start=_whole_look),
     Engine(Stage.STUCK_RUNS, searches.stuck_runs, weight=2.0, start=_deep_search),
     Engine(Stage.VERDICTS, written.verdicts, weight=0.5, start=_deep_search, reports=True),
     Engine(Stage.QUORUM_FACTS, inference.quorum_facts),
