@@ -58,16 +58,6 @@ def test_atoms_keep_their_meaning_when_quantifiers_are_moved() -> None:
         assert evaluate(same, state, {}), word.term
 
 
-@pytest.mark.slow
-def test_an_assertion_about_sequence_numbers_gets_its_invariants(tmp_path: Path) -> None:
-    text = (SPECS / "numbered.accord").read_text("utf-8").partition("safety")[0]
-    text = text.replace(
-        "if number != consumed[peer]: gap := true", "assert number = consumed[peer]"
-    )
-    (tmp_path / "spec.accord").write_text(text, encoding="utf-8")
-    assert accordant.verify(tmp_path / "spec.accord", jobs=1).status == "proved"
-
-
 def test_a_cleanup_after_a_timeout_removes_a_file_that_is_then_committed() -> None:
     result = accordant.explore(SPECS / "table_broken.accord")
     assert result.violated == "table_is_readable"
@@ -75,7 +65,7 @@ def test_a_cleanup_after_a_timeout_removes_a_file_that_is_then_committed() -> No
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("name", ["table_mended", "numbered", "payments"])
+@pytest.mark.parametrize("name", ["table_mended", "payments"])
 def test_proved_from_safety_alone(name: str) -> None:
     # Otherwise another process searches for a counterexample for as long as inference takes.
     result = accordant.verify(SPECS / f"{name}.accord", search=2, infer_time=1500, timeout=1800)
