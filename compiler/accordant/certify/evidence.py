@@ -93,6 +93,7 @@ _ATTEMPTS: Final = (
     _Attempt(300_000),
     _Attempt(Tactic(1_000_000, depth=20), "positions", seed=1),
     _Attempt(Tactic(2_000_000, backward=True), wide=True),
+    _Attempt(Tactic(2_000_000, backward=True), product=32, columns=True),
     _Attempt(1_500_000, wide=True, sums=1, seed=1),
     _Attempt(3_000_000, "order", seed=2),
 )
