@@ -4,12 +4,16 @@ from __future__ import annotations
 
 import json
 import re
+from contextlib import redirect_stderr, redirect_stdout
 from pathlib import Path
 
 import pytest
+from accordant.command.main import main
 from accordant.describe.proofs.verify import verification
 from accordant.diagnostics import Source, Span
 from accordant.frontend import compile_file
+from accordant.pipeline.calls import Call
+from accordant.pipeline.proof import finishing
 from accordant.report import render
 from accordant.verdict import (
     Cause,
@@ -503,3 +507,24 @@ def test_a_fact_is_asked_for_where_no_invariant_helps() -> None:
     told = run("verify", SPECS / "seats_not_provable.accord", "--search=2", "--infer-time=2").out
     assert "The proof needs a `fact` about these quorums" in " ".join(told.split())
     assert "needs another invariant" not in told
+
+
+def test_a_note_does_not_stand_inside_the_report_in_a_shared_file(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    finished = finishing.with_delays
+    calls = []
+    begin = Call.begin
+    monkeypatch.setattr(Call, "begin", lambda call, *a: calls.append(call) or begin(call, *a))
+
+    def with_note(*arguments):
+        calls[-1].warn("note: still at work\n")
+        return finished(*arguments)
+
+    monkeypatch.setattr(finishing, "with_delays", with_note)
+    spec = ROOT / "tests/command/once.accord"
+    with (tmp_path / "log").open("w") as log, redirect_stdout(log), redirect_stderr(log):
+        main(["verify", str(spec), "--jobs", "1"])
+    before, _, after = (tmp_path / "log").read_text().partition("note: still at work\n")
+    assert before.startswith(str(spec))
+    assert " ".join(after.split()).startswith(" ".join(before.split()))
