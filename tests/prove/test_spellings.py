@@ -51,8 +51,8 @@ invariant none_yet: forall o in Db.open: Db.total(o) = 0
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("name", ["cas_store", "cas_store_records"])
-def test_a_store_is_proved_as_it_was_first_written(name: str) -> None:
+@pytest.mark.parametrize("name", ["cas_store", "cas_store_named", "cas_store_records"])
+def test_a_store_is_proved_in_each_spelling(name: str) -> None:
     spec = SPECS / f"{name}.accord"
     assert accordant.verify(spec, infer=False, search=0.1, jobs=1, cache=False, timeout=3000).ok
 

@@ -40,7 +40,16 @@ Engine: TypeAlias = Literal["z3", "forward", "both ways", "model-based", "blocki
 `triggers`; `instantiation`, without or with `blocking`; or E-matching in the `direct` encoding."""
 
 Condition: TypeAlias = Literal[
-    "", "hinted", "sums", "no sums", "only maps", "openable", "heavy", "probe", "comprehension"
+    "",
+    "hinted",
+    "sums",
+    "no sums",
+    "only maps",
+    "openable",
+    "heavy",
+    "probe",
+    "comprehension",
+    "wide",
 ]
 """See `Prover._applies`."""
 
@@ -166,6 +175,9 @@ def _first_order() -> Iterator[Attempt]:
     yield from _projected()
 
     # Larger budgets.
+    # Model-based instantiation tries too many names for the columns of a message with a record.
+    # Needed by tests/prove/spellings/cas_store_named.accord:
+    yield Attempt(HIGH, "all", "both ways", 4 * LARGE, when="wide")
     # Needed by tests/survey/paxos_register.accord:
     yield Attempt(NORMAL, "all", "model-based", WORK, seed=1, movable=True)
     # Needed by specs/consistent_hashing.accord:

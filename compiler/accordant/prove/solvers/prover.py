@@ -17,7 +17,7 @@ from functools import cached_property
 from typing import Final, Literal, assert_never
 
 from accordant.deadline import Deadline
-from accordant.model.term import INT, Join, is_nonlinear, subterms
+from accordant.model.term import BOOL, INT, Join, is_nonlinear, subterms
 from accordant.prove.encoding.light_encoding import digest
 from accordant.prove.encoding.projections import Projections
 from accordant.prove.encoding.sum_lemmas import Depth
@@ -276,6 +276,8 @@ class Prover:
             case "openable":  # `opened` has constants or next values to add
                 counters = not all(symbol.mutable for symbol in self._theory.total)
                 return counters or opened(task.formulas) != task.formulas
+            case "wide":
+                return any(s.is_history and s.arguments.count(BOOL) > 1 for s in task.symbols)
             case "heavy":  # not all properties are light
                 return len(selector.light(task, usable)) < len(usable)
         assert_never(row.when)
