@@ -1073,7 +1073,12 @@ class Log:
         over = frozenset(
             {
                 tx
-                for tx in {_key for _key, _entry in self.decisions.items() if _entry is not None}
+                for tx in (
+                    self._index.found
+                    if self._index
+                    and self._index.find("rows", lambda: [(-1, [], 0, [("<", time)])])
+                    else {_key for _key, _entry in self.decisions.items() if _entry is not None}
+                )
                 if tx.began < time
                 and all(
                     tx.began < self.settled.get(s, TIME_ZERO)
@@ -1118,6 +1123,17 @@ class Log:
                 "counts": "nothing",
             },
         ],
+        "sums": [
+            {
+                "entry": "_summed_1",
+                "source": "decisions",
+                "reads": [{"variable": "decisions", "row": [[0]]}],
+                "order": "ascending",
+                "ties": "none",
+                "picks": False,
+                "counts": "nothing",
+            }
+        ],
     }
     # A place that keeps these indexes sets this. Otherwise the code scans.
     _index: ClassVar[_Any] = None
@@ -1134,6 +1150,12 @@ class Log:
         """Return the group and key of a row in an index, or None if the index omits it."""
         if _element in self.branches.get(_key_1, set()):
             return [[_element], []]
+        return None
+
+    def _summed_1(self, _element: Tx) -> object:
+        """Return the group and key of a row in an index, or None if the index omits it."""
+        if self.decisions.get(_element) is not None:
+            return [[], [_element.began]]
         return None
 
 

@@ -162,7 +162,7 @@ def test_a_deletion_from_the_table_of_a_child_class_is_refused(sqlite):
         id = sa.Column(sa.ForeignKey(Place.id), primary_key=True)
 
     Place.metadata.create_all(engine_for(sqlite))
-    assert "Cafe inherits from Place" in refusal(unchecked(sqlite, open=Rows(Cafe.__table__)))
+    assert "cafes inherits from Place" in refusal(unchecked(sqlite, open=Rows(Cafe.__table__)))
     assert call(unchecked(sqlite, open=Rows(Place)), "leave", "a") is None
 
 

@@ -116,6 +116,7 @@ def test_a_sum_leaves_the_stored_indexes_as_they_are():
 def test_every_other_searcher_declines_a_sum():
     for searcher in Searcher, _Unlisted, _Scanning:
         assert searcher.find(None, "sum", list, abs) is False
+        assert searcher.find(None, "rows", list) is False
 
 
 @pytest.mark.slow

@@ -19,12 +19,21 @@ from accordant_runtime.host.monitoring.logger import node_logger
 from accordant_runtime.payload_boundary import converter
 from accordant_runtime.payloads import PayloadError, pack, unpack
 from accordant_runtime.services.declaration import Declaration, Operation
+from accordant_runtime.services.mapping.conversions import OWN_CLASSES
 from accordant_runtime.services.mapping.declared import Rows, Tables
 from accordant_runtime.services.mapping.locking.borrowed import Lender
 from accordant_runtime.services.mapping.locking.direct import DirectCalls
 from accordant_runtime.services.mapping.locking.service import offered
 from accordant_runtime.services.mapping.place import is_of_django, refusing
-from accordant_runtime.types import EnumShape, NodeShape, Shape, inside
+from accordant_runtime.types import (
+    EnumShape,
+    ListShape,
+    NodeShape,
+    SetShape,
+    Shape,
+    TupleShape,
+    inside,
+)
 from accordant_runtime.wire.fragments import DEFAULT_MESSAGE_LIMIT
 from accordant_runtime.wire.messages import Checker
 from accordant_runtime.wire.values import UnfitError
@@ -187,18 +196,22 @@ class _Signature:
                 held = convert(value) if convert else value
                 packed.append(checker.normalize(held, DEFAULT_MESSAGE_LIMIT)[0])
             except (UnfitError, PayloadError) as error:
-                reason = _advice(self._shapes[name], value) or error
+                reason = _advice(self._shapes[name], value, error) or error
                 raise TypeError(f"{self._name}: the argument `{name}`: {reason}") from None
         return tuple(packed)
 
 
-def _advice(shape: Shape, value: object) -> str | None:
+def _advice(shape: Shape, value: object, error: Exception) -> str | None:
     """Say what to give in place of one of the application's own objects."""
     if isinstance(shape, EnumShape):
         member = f"{shape.enum.__name__}.{next(iter(shape.enum)).name}"
         return f"give a member of the generated module's enum, such as `{member}`"
     if hasattr(value, "_sa_instance_state") or is_of_django(type(value)):
         return f"give the key of the {type(value).__name__}, and not the object"
+    if isinstance(error, PayloadError):
+        return f"{error}. If a field has such objects, {OWN_CLASSES}"
+    if isinstance(value, list) and isinstance(shape, ListShape | SetShape | TupleShape):
+        return f"give a {'frozenset' if isinstance(shape, SetShape) else 'tuple'}, and not a list"
     return None
 
 

@@ -119,9 +119,10 @@ def admit(
     if upgrade is None and own in old.versions:
         raise ServiceError(f"{head}, which no proof lets run beside it; use the newer module")
     if upgrade is None:
+        reset = "in a development database, empty the tables that `add_models` has added"
         raise ServiceError(
             f"{head}. Prove the upgrade with `accordant build NEW --from OLD` and skip no "
-            "version, or use another URL"
+            f"version, or {reset if old.is_mapped else 'use another URL'}"
         )
     if gap := _gap_in_proof(upgrade, old):
         if declaration.override is None:

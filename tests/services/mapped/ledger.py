@@ -9,7 +9,7 @@ from unittest import mock
 import sqlalchemy as sa
 from accordant_runtime import Converted, Rows
 from accordant_runtime.services.mapping import queries
-from accordant_runtime.services.mapping.sums import Selection
+from accordant_runtime.services.mapping.selections import Selector
 
 from tests.services.mapped.support import django_database, opened, service_in, unchecked
 from tests.services.mapped.with_sqlalchemy import engine_for
@@ -175,7 +175,9 @@ def compare(library, file, url, rounds):
     values = {"a": "aAb", "b": "aAb", "id": range(6), "n": [*range(-3, 6), 29, 12345]}
     memory = service.code()
     results = {name: set() for name in SUMS}
-    reading = mock.patch.object(Selection, "rows", autospec=True, side_effect=Selection.rows)
+    reading = mock.patch.object(
+        Selector, "candidates", autospec=True, side_effect=Selector.candidates
+    )
 
     async def together(connection, names):
         parameters = [service.operations[name].parameters for name in names]

@@ -542,7 +542,9 @@ class Body(Conditions):
         target = self.target(pattern)
         name = target if target is not None else self.temporary("item")
         self.ask_first(statement.domain)
-        self.lines.add(f"for {name} in {self.expressions.in_order(statement.domain)}:")
+        narrowed = self.expressions.narrowed
+        searched = statement if narrowed is None else narrowed(self.expressions, statement)
+        self.lines.add(f"for {name} in {self.expressions.in_order(searched.domain)}:")
         if target is None:
             self.lines.depth += 1
             self.unpack(pattern, name)

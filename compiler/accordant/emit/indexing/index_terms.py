@@ -30,7 +30,7 @@ MIRRORED: Final[Mapping[Operator, Operator]] = {
     ">": "<",
     ">=": "<=",
 }
-_NEGATED: Final[Mapping[Operator, Operator]] = {
+NEGATED: Final[Mapping[Operator, Operator]] = {
     "=": "!=",
     "!=": "=",
     "<": ">=",
@@ -128,11 +128,15 @@ def flattened(node: Expression) -> Iterator[Expression]:
 class Terms:
     """Classifies the terms of a search among the elements of the collection at the keys `outer`.
 
-    `row` has a local for each of those keys, and then one for the element.
+    `row` has a local for each of those keys, and then one for the element. With `joins`, the keys
+    of a stored term may be stored terms too, as in `orders[lines[line].order]`.
     """
 
-    def __init__(self, row: tuple[checked.Local, ...], outer: tuple[Expression, ...]) -> None:
+    def __init__(
+        self, row: tuple[checked.Local, ...], outer: tuple[Expression, ...], *, joins: bool = False
+    ) -> None:
         self.row = row
+        self._joins = joins
         self._element = row[-1]
         self._outer = dict(zip(outer, row, strict=False))
 
@@ -184,8 +188,10 @@ class Terms:
             is_set = isinstance(node.set.type, SetType)
             entry = Entry(whole.variable, (*whole.keys, node.element)) if is_set else None
         if entry is not None:
-            is_own = self.entries(entry.keys) == [] and not all(map(self.is_given, entry.keys))
-            return [entry] if is_own else None
+            inner = self.entries(entry.keys)
+            if inner is None or (inner and not self._joins) or all(map(self.is_given, entry.keys)):
+                return None
+            return [*inner, entry]
         match node:
             case checked.Local():
                 return [] if node in self.row else None
@@ -223,7 +229,7 @@ class Terms:
             case checked.Conditional():
                 return self._chosen(node.condition, node.then, node.otherwise, holds)
             case checked.Compare():
-                return [(node if holds else replace(node, operator=_NEGATED[node.operator]),)]
+                return [(node if holds else replace(node, operator=NEGATED[node.operator]),)]
             case _:
                 raise _untestable(node)
 

@@ -16,8 +16,8 @@ Its index has the key `leased[job]` for each job in `open`. Three things are gen
 - The search itself, in which `open` is replaced by the few jobs that the index finds for the keys
   up to `now`. So one piece of code serves with and without an index.
 
-The indexes of sums are only described, under `sums`. Their numbers are negative and they are no
-part of the digest, so they change nothing about those that a place keeps.
+The indexes of sums and of groups (groups.py) are only described, under `sums`. Their numbers are
+negative and they are no part of the digest, so they change nothing about those that a place keeps.
 """
 
 from __future__ import annotations
@@ -36,9 +36,10 @@ from accordant.emit.code.simplify import Statements
 from accordant.emit.data import types
 from accordant.emit.data.durable_lists import holds_lists
 from accordant.emit.data.durable_sets import holds_sets, order_of
+from accordant.emit.indexing.groups import group_searches
 from accordant.emit.indexing.index_terms import Entry, NoIndex, Terms
 from accordant.emit.indexing.scans import has_search, searches_in
-from accordant.emit.indexing.searches import Index, Kind, Node, Query, search_of
+from accordant.emit.indexing.searches import Index, Node, Query, Search, search_of
 from accordant.emit.python.precedence import Strength
 from accordant.emit.python.text import docstring, literal
 from accordant.emit.scopes import Names
@@ -73,7 +74,7 @@ class Indexes:
         # negative, and from the small negative ones of searches.py and effects.py.
         self._locals = count(-1000, -1)
         self.searches = sorted(searches_in(role, names), key=lambda one: one.kind != "first")
-        kept = (search for search in self.searches if search.kind != "sum")
+        kept = (search for search in self.searches if search.is_kept)
         wanted = (query.index for search in kept for query in search.queries)
         self._longest_first = sorted(wanted, key=lambda index: -len(index.key))
 
@@ -120,10 +121,15 @@ class Indexes:
         search = None
         with suppress(NoIndex):
             search = search_of(node)
-        if search is None:
-            return node
+        if search is not None:
+            return cast(_N, self._asking(writer, search))
+        while search := next(group_searches(node), None):
+            node = cast(_N, self._asking(writer, search))
+        return node
+
+    def _asking(self, writer: Expressions, search: Search) -> Node:
         scanned = search.scanned
-        queries = ", ".join(self._query(writer, search.kind, one) for one in search.queries)
+        queries = ", ".join(self._query(writer, search, one) for one in search.queries)
         scan = replace(writer, narrowed=None).text(scanned)
         arguments = f"{literal(search.kind)}, lambda: [{queries}]"
         if search.summand is not None:
@@ -134,13 +140,13 @@ class Indexes:
         binding = checked.Binding("found", scanned.type, next(self._locals), scanned.span)
         text = f"self._index.found if self._index and {find} else {scan}"
         writer.searches[binding.number] = Code(text, Strength.CONDITIONAL)
-        return cast(_N, search.rebuilt(checked.Local(binding, scanned.span)))
+        return search.rebuilt(checked.Local(binding, scanned.span))
 
-    def _query(self, writer: Expressions, kind: Kind, query: Query) -> str:
-        index = query.index
-        if kind not in ("first", "sum"):  # `first` breaks ties, so it needs its exact key
+    def _query(self, writer: Expressions, search: Search, query: Query) -> str:
+        index, kind = query.index, search.kind
+        if search.is_kept and kind != "first":  # `first` breaks ties, so it needs its exact key
             index = next((one for one in self._longest_first if _serves(one, index)), index)
-        number = self._number(index, is_kept=kind != "sum")
+        number = self._number(index, is_kept=search.is_kept)
         uses = self._uses(number, index)
         uses.picks |= kind == "pick"
         uses.counts_groups |= kind == "size"
@@ -175,7 +181,7 @@ class Indexes:
             methods += ["", *self._method(number, index)]
         definition = "".join("".join((*described, *methods)).split())
         sums: list[str] = []
-        for at, index in enumerate(self._summed):  # which may grow too
+        for at, index in enumerate(self._summed):
             sums.append(self._description(-1 - at, index))
             methods += ["", *self._method(-1 - at, index)]
         parts = [
@@ -195,7 +201,7 @@ class Indexes:
     def _description(self, number: int, index: Index) -> str:
         uses = self._uses(number, index)
         counts = "ranges" if uses.counts_ranges else "groups" if uses.counts_groups else "nothing"
-        entries = Terms(index.row, ()).entries((*index.tests, *index.group, *index.key))
+        entries = Terms(index.row, (), joins=True).entries((*index.tests, *index.group, *index.key))
         assert entries is not None
         read = dict.fromkeys((Entry(index.source, index.row), *entries))
         fields = {
@@ -203,7 +209,7 @@ class Indexes:
             "source": literal(index.source.name),
             "reads": f"[{', '.join(self._read(number, index, entry) for entry in read)}]",
             "order": literal(index.order),
-            "ties": literal(order_of(index.row[-1].type)),
+            "ties": literal(order_of(index.row[-1].type) if number >= 0 else "none"),
             "picks": str(uses.picks),
             "counts": literal(counts),
         }
@@ -214,13 +220,16 @@ class Indexes:
 
         If an index over jobs reads `due[job]`, the key of the write is the affected row. If it
         reads `paused[queue_of[job]]`, the key is a queue, and all jobs of that queue are affected.
-        To find them without a scan, a helper index groups the jobs by `queue_of[job]`.
+        To find them without a scan, a helper index groups the jobs by `queue_of[job]`. An index
+        that nobody keeps needs none, and says that the write may affect any row.
         """
         variable = f'"variable": {literal(entry.variable.name)}'
         places = [_place(part, entry.keys) for part in index.row]
         if None not in places:
             return f'{{{variable}, "row": [{", ".join(map(str, places))}]}}'
-        helper = self._number(Index(index.source, index.row, (), entry.keys), is_kept=number >= 0)
+        if number < 0:
+            return f"{{{variable}}}"
+        helper = self._number(Index(index.source, index.row, (), entry.keys), is_kept=True)
         return f'{{{variable}, "index": {helper}, "keys": {len(entry.keys)}}}'
 
     def _method(self, number: int, index: Index) -> list[str]:

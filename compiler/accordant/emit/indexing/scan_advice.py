@@ -6,11 +6,11 @@ from typing import Final
 
 from accordant.emit.indexing.index_terms import written
 from accordant.emit.indexing.searches import Node
-from accordant.typecheck.tree import checked
-from accordant.typecheck.tree.types import ListType, MapType
+from accordant.typecheck.tree import checked, terms
+from accordant.typecheck.tree.types import ListType, MapType, OpaqueType, OptionType, RecordType
 
-_TOTAL: Final = "keep the total in a variable, and update that with each change"
-SUMMED: Final = f"{_TOTAL}, or map it to your own table, where the sum becomes a query"
+TOTAL: Final = "keep the total in a variable, and update that with each change"
+OR_MAP: Final = ", or map it to your own table, where this becomes a query"
 _START_EMPTY: Final = "let it start empty, since only such a list is read by position"
 
 
@@ -22,7 +22,7 @@ def starts_empty(variable: checked.Variable) -> bool:
 def for_read(variable: checked.Variable, node: checked.Expression, use: Node | None) -> str:
     """Return the advice on a collection `node` in a variable, all of which goes into a `use`."""
     if isinstance(use, checked.Sum):
-        return _TOTAL
+        return TOTAL
     if isinstance(node.type, ListType):
         return _for_list(node, use) if starts_empty(variable) else _START_EMPTY
     match use:
@@ -42,11 +42,36 @@ def for_read(variable: checked.Variable, node: checked.Expression, use: Node | N
                 "variable by itself, or keep that collection in a variable"
             )
         case checked.For():
-            return "replace the loop with one call for each element, which `first` or `pick` finds"
+            return (
+                "loop over one group, such as the set at a key of a map. One call for each "
+                "element is cheap too, but other calls can then come between them"
+            )
         case checked.Call() | checked.Perform():
             return "let the callee read the variable, instead of passing it"
         case _:
             return "don't copy it, but take only the elements or entries that this call needs"
+
+
+def is_mappable(variable: checked.Variable) -> bool:
+    """Whether a variable may be in a table of the application."""
+    return not isinstance(terms.entries(variable.type)[1], ListType)
+
+
+def for_table(variable: checked.Variable) -> str:
+    """Return the advice on reading all rows of a variable in a table of the application."""
+    name = variable.name
+    keys, entry = terms.entries(variable.type)
+    value = entry.content if isinstance(entry, OptionType) else None
+    column = "group_of[x]"
+    if len(keys) == 1 and isinstance(value, RecordType) and value.fields:
+        opaque = (field for field, type_ in value.fields if isinstance(type_, OpaqueType))
+        column = f"{name}[x].{next(opaque, value.fields[0][0])}"
+    elif len(keys) > 1 or (keys and value is None):
+        return f"read only its entries at some keys, as in `{name}[key]`"
+    return (
+        f"select rows by an equality that each of them must meet, as in `{{x in {name} where "
+        f"{column} = value}}`, which is a query on a mapped table"
+    )
 
 
 def for_write(node: checked.Assign | checked.Clear) -> str:

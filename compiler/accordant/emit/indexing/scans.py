@@ -23,6 +23,7 @@ from accordant.emit.code.simplify import (
     walk,
 )
 from accordant.emit.indexing import scan_advice
+from accordant.emit.indexing.groups import group_searches, has_sql, selects
 from accordant.emit.indexing.index_terms import NoIndex, stored_entry, written
 from accordant.emit.indexing.searches import Node, Search, search_of
 from accordant.emit.scopes import Buffer, Names, build_names
@@ -38,14 +39,14 @@ _COLLECTIONS = SetType | MapType | ListType
 class Scan(NamedTuple):
     """A read of all that is below `depth` keys of a variable, with the form that avoids it.
 
-    If it `is_sum`, it does not happen on a table of the application.
+    On a table of the application, it is the `query` of that search instead.
     """
 
     variable: checked.Variable
     depth: int
     span: Span
     advice: str
-    is_sum: bool = False
+    query: Search | None = None
 
 
 class Note(NamedTuple):
@@ -78,7 +79,10 @@ class _LazyNames:
 
 
 def scans(protocol: checked.Protocol) -> Iterator[Note]:
-    """Yield one note per operation and variable."""
+    """Yield one note per operation and variable.
+
+    A service with public operations is taken to be on the application's tables.
+    """
     services = [role for role in protocol.roles if role.service]
     if not services:
         return
@@ -86,18 +90,42 @@ def scans(protocol: checked.Protocol) -> Iterator[Note]:
     for role in services:
         service = role.type.name
         operations = {c.operation for c in protocol.uses if c.service == service}
+        is_mapped = any(one.service == service for one in protocol.public)
         for one in (one for one in called(role)[1] if one.name in operations):
             found: dict[tuple[str, bool], Scan] = {}
             body = _with_lists_at_their_uses(names, executable(one.body))
             for read in _reads(names, *service_code(names, body)):
-                if isinstance(read, Scan):
-                    is_entry = read.depth > (1 if read.variable.grouped else 0)
-                    found.setdefault((read.variable.name, is_entry), read)
+                if scan := _on_mapped_table(read) if is_mapped else _on_own_table(read):
+                    is_entry = scan.depth > (1 if scan.variable.grouped else 0)
+                    found.setdefault((scan.variable.name, is_entry), scan)
             for (name, entry), (_, _, span, advice, _) in found.items():
                 place = span if span.source == role.span.source else role.span
                 part = f"an entry of `{name}`" if entry else f"`{name}`"
                 what = f"`{service}.{one.name}` scans {part}"
                 yield Note(service, name, place, f"{what}, so its cost grows with that; {advice}")
+
+
+def _on_own_table(read: Scan | Search) -> Scan | None:
+    if isinstance(read, Search):
+        return None
+    return read._replace(advice=read.advice + scan_advice.OR_MAP) if read.query else read
+
+
+def _on_mapped_table(read: Scan | Search) -> Scan | None:
+    """The database needs no index of ours, but it too must visit each row that it counts."""
+    if isinstance(read, Scan):
+        if not scan_advice.is_mappable(read.variable):
+            return read
+        if read.query or read.depth:  # a query also selects the rows below an entry's keys
+            return None
+        return read._replace(advice=scan_advice.for_table(read.variable))
+    for index in (one.index for one in read.queries if not (selects(one) or one.index.row[1:])):
+        advice = scan_advice.for_table(index.source)
+        if read.kind in ("size", "sum"):
+            return Scan(index.source, 0, read.scanned.span, f"{scan_advice.TOTAL}, or {advice}")
+        if not all(map(has_sql, (*index.tests, *index.group, *index.key))):
+            return Scan(index.source, 0, read.scanned.span, advice)
+    return None
 
 
 def searches_in(role: checked.Role, names: Buffers) -> Iterator[Search]:
@@ -136,8 +164,10 @@ def _inlined(names: Buffers, let: object, rest: Statements) -> Statements | None
     if any(asks(value)) or is_used_after_write(rest, number, variables_read((value,))):
         return None
 
-    def scanned(*nodes: Node) -> int:
-        return sum(isinstance(read, Scan) and not read.is_sum for read in _reads(names, *nodes))
+    def scanned(*nodes: Node) -> tuple[int, int]:
+        """Count the scans apart from sums, and those that remain on a table of the application."""
+        found = [read.query for read in _reads(names, *nodes) if isinstance(read, Scan)]
+        return sum(not (one and one.summand) for one in found), sum(not one for one in found)
 
     inlined = substituted(rest, {number: value})
     return inlined if scanned(*inlined) < scanned(let, *rest) else None
@@ -197,27 +227,36 @@ def _reads(
         try:
             search = search_of(node)
         except NoIndex as error:
-            yield from _unindexed(names, node, use, error)
+            yield from _with_groups(node, _unindexed(names, node, use, error))
             continue
         if search is None:
             passes_on = isinstance(getattr(node, "type", None), _COLLECTIONS)
             own = use if passes_on and not isinstance(node, checked.Call) else node
-            yield from _unindexed(names, node, use, own)
+            yield from _with_groups(node, _unindexed(names, node, use, own))
             continue
         yield search
         if search.summand is not None:
             source = search.queries[0].index
-            advice = scan_advice.SUMMED
-            yield Scan(source.source, len(source.row) - 1, node.span, advice, is_sum=True)
+            yield Scan(source.source, len(source.row) - 1, node.span, scan_advice.TOTAL, search)
             yield from _reads(names, search.summand[1])
         for query in search.queries:
             yield from _reads(names, *query.guards, *query.group, *(b for _, b in query.bounds))
             if query.skipped:
                 first = written(query.index.key[0])
                 help_ = f"it looks at each value of `{first}`, so keep those few, or bound that"
-                yield Scan(query.index.source, len(query.index.row) - 1, node.span, help_)
+                yield Scan(query.index.source, len(query.index.row) - 1, node.span, help_, search)
         found = checked.Binding("found", search.scanned.type, 0, node.span)
         yield from _reads(names, search.rebuilt(checked.Local(found, node.span)))
+
+
+def _with_groups(node: Node, reads: Iterator[Scan | Search]) -> Iterator[Scan | Search]:
+    """Add the searches for groups to the reads of some code, and mark the scans that they avoid."""
+    searches = [*group_searches(node)]
+    yield from searches
+    for read in reads:
+        own = (one for one in searches if isinstance(read, Scan) and one.scanned.span == read.span)
+        search = next(own, None)
+        yield read._replace(query=search) if search and isinstance(read, Scan) else read
 
 
 def _unindexed(

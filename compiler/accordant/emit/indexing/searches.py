@@ -8,6 +8,7 @@ elements that the queries return, which include one that decides its result.
 
 A `sum` is a search too, whose queries select at least the elements that contribute. No place keeps
 an index for it, but the database can answer it if the variable is in a table of the application.
+groups.py plans such queries for all other code that goes over some rows.
 """
 
 from __future__ import annotations
@@ -36,7 +37,7 @@ from accordant.typecheck.tree.checked import Expression
 from accordant.typecheck.tree.types import IntType, MapType, SetType, Type
 
 Node: TypeAlias = checked.Expression | checked.Statement
-Kind: TypeAlias = Literal["any", "pick", "first", "size", "sum"]
+Kind: TypeAlias = Literal["any", "pick", "first", "size", "sum", "rows"]
 Order: TypeAlias = Literal["ascending", "descending", "equality"]
 """How an index sorts its keys. With `equality`, only equal keys are next to each other."""
 
@@ -84,15 +85,28 @@ class Search:
     rebuilt: Callable[[Expression], Node]
     summand: tuple[checked.Local, Expression] | None = None
 
+    @property
+    def is_kept(self) -> bool:
+        """Whether a place keeps indexes for it."""
+        return self.kind not in ("sum", "rows")
 
-class _Selection(NamedTuple):
-    """A set as the `value` of each row of `source` at `outer` that meets the `conditions`."""
+
+class Selection(NamedTuple):
+    """A set as the `value` of each row of `source` at `outer` that meets the `conditions`.
+
+    With `joins`, its queries may look up an entry at a key that is stored in another.
+    """
 
     source: checked.Variable
     outer: tuple[Expression, ...]
     row: tuple[checked.Local, ...]
     conditions: tuple[Expression, ...]
     value: Expression
+    joins: bool = False
+
+    def terms(self) -> Terms:
+        """Return what classifies the terms over its row."""
+        return Terms(self.row, self.outer, joins=self.joins)
 
     def applied(
         self, each: checked.Range | checked.QuantifiedIn | checked.PickFrom, node: Expression
@@ -107,7 +121,8 @@ class _Selection(NamedTuple):
         self,
         each: checked.Range | checked.QuantifiedIn | checked.PickFrom,
         condition: Expression | None,
-    ) -> _Selection:
+    ) -> Selection:
+        """Return the elements that also meet a condition over the names of `each`."""
         if condition is None:
             return self
         return self._replace(conditions=(*self.conditions, self.applied(each, condition)))
@@ -118,6 +133,7 @@ class _Selection(NamedTuple):
         return self.value != self.row[-1]
 
     def require_elements(self) -> None:
+        """Raise `NoIndex` if it `maps_elements`."""
         if self.maps_elements:
             raise NoIndex(
                 "an index can count or choose stored elements, but no values made of them"
@@ -130,18 +146,18 @@ def search_of(node: Node) -> Search | None:
     Raises `NoIndex` if it is one, but no index answers it.
     """
     match node:
-        case checked.PickFrom() if found := _selection(node.domain):
+        case checked.PickFrom() if found := selection_of(node.domain):
             found.require_elements()
             queries = _queries(found.where(node, node.condition))
             return _search("pick", queries, node.domain, lambda s: replace(node, domain=s))
         case checked.QuantifiedIn() if found := _witnesses(node):
             return _search("any", _queries(found), node.domain, lambda s: replace(node, domain=s))
-        case checked.Best() if found := _selection(node.set):
+        case checked.Best() if found := selection_of(node.set):
             return _search("first", _best(node, found), node.set, lambda s: replace(node, set=s))
         case checked.Conditional(
             condition=checked.QuantifiedIn() as test,
             then=checked.SomeValue(content=checked.Best() as best),
-        ) if (found := _witnesses(test)) and _same(found, _selection(best.set)):
+        ) if (found := _witnesses(test)) and _same(found, selection_of(best.set)):
             # The least candidate is a witness too, so `first` needs one lookup.
             return _search(
                 "first",
@@ -151,33 +167,37 @@ def search_of(node: Node) -> Search | None:
             )
         case checked.Compare():
             return _emptiness(node)
-        case checked.Size() if found := _selection(node.set):
+        case checked.Size() if found := selection_of(node.set):
             found.require_elements()
             return Search("size", _queries(found), node, lambda size: size)
-        case checked.Sum(ranges=[each]) if each.domain and (found := _selection(each.domain)):
+        case checked.Sum(ranges=[each]) if each.domain and (found := selection_of(each.domain)):
             found.require_elements()
             found = found.where(each, node.condition)
             if isinstance(node.element, checked.IntValue) and node.element.value == 1:
                 with suppress(NoIndex):
                     return Search("size", _queries(found), node, lambda n: n)
-            return _sum(node, found, found.applied(each, node.element))
+            return _sum(node, found._replace(joins=True), found.applied(each, node.element))
         case _:
             return None
 
 
-def _sum(node: checked.Sum, found: _Selection, summand: Expression) -> Search | None:
+def _sum(node: checked.Sum, found: Selection, summand: Expression) -> Search | None:
     """Plan a sum. If its queries can select a group, the summand takes over the other conditions.
 
     So one that SQL cannot test makes the code read only that group.
     """
     if any(_is_search(part) for inner in walk.parts(node) for part in walk.everything(inner)):
         return None  # where it scans, it needs the indexes of those
-    own = Terms(found.row, found.outer)
+    own = found.terms()
     summand = own.plain(summand)
     condition = own.plain(terms.all_of(found.conditions, node.span))
     wanted = walk.conjuncts(condition)
     parts = (*wanted, _may_contribute(summand))
-    tested = _testable(found, [one for one in parts if _selects_group(found, one)])
+    equations = [one for one in parts if _selects_group(found, one)]
+    inner = (part for one in equations for part in walk.everything(one))
+    options = [part.subject for part in inner if isinstance(part, checked.Content)]
+    guards = [one for one in parts if isinstance(one, checked.IsSome) and one.subject in options]
+    tested = _testable(found, guards + equations)
     if not (tested or found.outer):
         tested = _testable(found, parts)
     if any(part not in tested and not terms.is_true(part) for part in wanted):
@@ -188,7 +208,7 @@ def _sum(node: checked.Sum, found: _Selection, summand: Expression) -> Search | 
     return Search("sum", queries, node, lambda total: total, (found.row[-1], summand))
 
 
-def _testable(found: _Selection, conditions: Sequence[Expression]) -> tuple[Expression, ...]:
+def _testable(found: Selection, conditions: Sequence[Expression]) -> tuple[Expression, ...]:
     tested: tuple[Expression, ...] = ()
     for part in conditions:
         with suppress(NoIndex):
@@ -197,7 +217,7 @@ def _testable(found: _Selection, conditions: Sequence[Expression]) -> tuple[Expr
     return tested
 
 
-def _selects_group(found: _Selection, condition: Expression) -> bool:
+def _selects_group(found: Selection, condition: Expression) -> bool:
     with suppress(NoIndex):
         queries = _queries(found._replace(conditions=(condition,)))
         return all(len(query.group) > len(found.outer) for query in queries)
@@ -227,8 +247,8 @@ def _may_contribute(summand: Expression) -> Expression:
     return checked.BoolValue(True, summand.span)
 
 
-def _same(one: _Selection, other: _Selection | None) -> bool:
-    def tests(found: _Selection) -> list[Expression]:
+def _same(one: Selection, other: Selection | None) -> bool:
+    def tests(found: Selection) -> list[Expression]:
         return [part for part in found.conditions if not terms.is_true(part)]
 
     if other is None or tests(one) != tests(other):
@@ -236,13 +256,13 @@ def _same(one: _Selection, other: _Selection | None) -> bool:
     return one._replace(conditions=()) == other._replace(conditions=())
 
 
-def _witnesses(node: checked.QuantifiedIn) -> _Selection | None:
-    found = _selection(node.domain)
+def _witnesses(node: checked.QuantifiedIn) -> Selection | None:
+    found = selection_of(node.domain)
     body = node.body if node.kind == "exists" else checked.Not(node.body, node.body.span)
     return found and found.where(node, body)
 
 
-def _best(node: checked.Best, found: _Selection) -> tuple[Query, ...]:
+def _best(node: checked.Best, found: Selection) -> tuple[Query, ...]:
     key = found.value
     if node.key is not None:
         found.require_elements()
@@ -254,9 +274,11 @@ def _emptiness(node: checked.Compare) -> Search | None:
     """Plan a comparison of a set with `{}`, or of its size with 0."""
     for side, own, other in (("left", node.left, node.right), ("right", node.right, node.left)):
         match own, other:
-            case _, checked.SetValue(elements=()) if found := _selection(own):
+            case _, checked.SetValue(elements=()) if found := selection_of(own):
                 return _search("any", _queries(found), own, _placing(node, side))
-            case checked.Size() as size, checked.IntValue(value=0) if found := _selection(size.set):
+            case checked.Size() as size, checked.IntValue(value=0) if found := selection_of(
+                size.set
+            ):
                 place = _placing(node, side)
                 return _search("any", _queries(found), size.set, _sized(size, place))
             case _:
@@ -297,20 +319,21 @@ def _search(
 
 
 def _maps_elements(set_: Expression) -> bool:
-    found = _selection(set_)
+    found = selection_of(set_)
     assert found is not None
     return found.maps_elements
 
 
-def _selection(node: Expression) -> _Selection | None:
+def selection_of(node: Expression) -> Selection | None:
+    """Return a set as a selection of stored rows, if it is one. Raises `NoIndex`."""
     match node:
-        case checked.SetOf(ranges=[each]) if each.domain and (found := _selection(each.domain)):
+        case checked.SetOf(ranges=[each]) if each.domain and (found := selection_of(each.domain)):
             value = found.applied(each, node.element)
             if isinstance(value, checked.TupleValue) and value.type == found.value.type:
                 is_whole = list(value.parts) == terms.parts_of(found.value)
                 value = found.value if is_whole else value
             return found.where(each, node.condition)._replace(value=value)
-        case checked.Changed(operator="difference" | "remove") if found := _selection(node.set):
+        case checked.Changed(operator="difference" | "remove") if found := selection_of(node.set):
             test: Expression = checked.Member(found.value, node.value, node.span)
             if node.operator == "remove":
                 test = checked.Compare("=", found.value, node.value, node.span)
@@ -321,7 +344,7 @@ def _selection(node: Expression) -> _Selection | None:
             return _rows(node, node.type.element) if isinstance(node.type, SetType) else None
 
 
-def _rows(collection: Expression, element: Type) -> _Selection | None:
+def _rows(collection: Expression, element: Type) -> Selection | None:
     if (entry := stored_entry(collection)) is None:
         return None
     source, outer = entry
@@ -338,25 +361,26 @@ def _rows(collection: Expression, element: Type) -> _Selection | None:
         checked.Local(checked.Binding(name, type_, -1 - at, span), span)
         for at, (name, type_) in enumerate([*named, ("element", element)])
     )
-    return _Selection(source, outer, row, (), row[-1])
+    return Selection(source, outer, row, (), row[-1])
 
 
 def _queries(
-    found: _Selection, key: Expression | None = None, order: Order = "ascending"
+    found: Selection, key: Expression | None = None, order: Order = "ascending"
 ) -> tuple[Query, ...]:
-    own = Terms(found.row, found.outer)
+    own = found.terms()
     condition = own.plain(terms.all_of(found.conditions, found.value.span))
     parts = None if key is None else own.key(own.plain(key))
-    return tuple(_query(found, own, one, parts, order) for one in own.alternatives(condition))
+    return tuple(query_for(found, own, one, parts, order) for one in own.alternatives(condition))
 
 
-def _query(
-    found: _Selection,
+def query_for(
+    found: Selection,
     own: Terms,
     conjuncts: Sequence[Expression],
-    key: tuple[Expression, ...] | None,
-    order: Order,
+    key: tuple[Expression, ...] | None = None,
+    order: Order = "ascending",
 ) -> Query:
+    """Return the query for the rows that meet some conjuncts. Raises `NoIndex`."""
     guards: list[Expression] = []
     tests: list[Expression] = []
     group: list[Expression] = [*found.row[:-1]]

@@ -50,6 +50,8 @@ class ConcreteIndex:
             return False
         if kind == "size":
             self.found = sum(map(len, matches))
+        elif kind == "rows":
+            self.found = {element for own in matches for element in own}
         else:
             self.found = {self.choose(sorted(own, key=shown)) for own in matches if own}
         return True

@@ -136,6 +136,8 @@ class Upkeep:
         if read.row is not None:
             row = Product(tuple(_part(Product(keys), path) for path in read.row))
             return algebra.equal(row, self._row)
+        if read.index is None:
+            return TRUE
         helper = numbered(self._service.indexes, read.index)
         # The runtime updates such an index first, so that it is right for the new state.
         is_first = all(one.index is None for one in helper.reads)

@@ -39,7 +39,8 @@ class Dependency(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """Which entries the runtime computes again after a write to a variable.
 
     It is that of the `row` at these paths. Otherwise it is those of the rows that another `index`
-    has in the group of the write's first `keys`.
+    has in the group of the write's first `keys`. With neither, any row may have changed, which only
+    an index that nobody keeps can say.
     """
 
     variable: str
@@ -55,7 +56,7 @@ class Index(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     source: str
     reads: list[Dependency]
     order: Literal["ascending", "descending", "equality"]
-    ties: Literal["repr", "_order"]
+    ties: Literal["repr", "_order", "none"]
     picks: bool
     counts: Literal["nothing", "groups", "ranges"]
 
@@ -67,7 +68,10 @@ class _Table(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 def declared(class_: Class) -> list[Index]:
-    """Return the indexes of a role's class; those of sums count from -1. Raises `Unsupported`."""
+    """Return the indexes of a role's class; those that nobody keeps count from -1.
+
+    Raises `Unsupported`.
+    """
     table: ast.expr | None = class_.attributes.get(TABLE)
     if table is None:
         return []
@@ -75,6 +79,9 @@ def declared(class_: Class) -> list[Index]:
         found = msgspec.convert(plain(table), _Table)
     except msgspec.ValidationError as error:
         raise Unsupported(f"`{class_.name}.{TABLE}` is malformed: {error}", table) from None
+    kept = (read for one in found.indexes for read in one.reads)
+    if any(read.row is None and read.index is None for read in kept):
+        raise Unsupported(f"`{class_.name}.{TABLE}` does not say which rows a write affects", table)
     return [*found.indexes, *reversed(found.sums)]
 
 

@@ -16,7 +16,7 @@ from typing import Final
 from accordant.validation.indexing.indexes import ATTRIBUTE
 from accordant.validation.python.source import outside, plain
 
-_KINDS: Final = ("any", "pick", "first", "size", "sum")
+_KINDS: Final = ("any", "pick", "first", "size", "sum", "rows")
 _SIGNS: Final = ("<", "<=", ">", ">=", "!=")
 
 

@@ -10,6 +10,7 @@ is trusted to keep this contract:
 - For `size`, `found` is the sum of the queries' numbers of matching rows.
 - For `sum`, each matching row counts with the summand of its last key. If that raises for one of
   them, the code scans.
+- For `rows`, `found` is the set of the last keys of all matching rows.
 - Otherwise `found` is a set of the last keys of matching rows, with at least one for each query
   that has any. For `first`, that includes one whose key is first in the index's order.
 
@@ -315,9 +316,10 @@ class SearchingInterpreter(Interpreter):
             return Atom(logic.total(variables, matches, summand if len(queries) == 1 else each))
         items: list[Item | Loop] = []
         if matches is not FALSE:
-            is_found = both(matches, self._some(variables))
+            is_found = matches if search.kind == "rows" else both(matches, self._some(variables))
             items.append(Loop(variables, is_found, (Item(TRUE, row[-1]),)))
-        for query in (query for query in queries if query.condition is not FALSE):
+        chosen = (query for query in queries if query.condition is not FALSE)
+        for query in () if search.kind == "rows" else chosen:
             best = _is_first(query, variables) if search.kind == "first" else TRUE
             element = self.chosen(Loop(variables, query.condition, ()), row[-1], best)
             items.append(Item(logic.exists(variables, query.condition), element))
@@ -382,7 +384,7 @@ class SearchingInterpreter(Interpreter):
 
 def _check_answerable(index: Index, query: Query, kind: str) -> None:
     """Refuse a query for which the runtime keeps too little."""
-    if (query.index < 0) != (kind == "sum"):
+    if (query.index < 0) != (kind in ("sum", "rows")):
         raise Unsupported(f"index {query.index} is not for this kind of search")
     if index.order == "equality":
         is_ordered = query.skipped or any(sign != "!=" for sign, _ in query.bounds)

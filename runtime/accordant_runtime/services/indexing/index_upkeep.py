@@ -35,7 +35,7 @@ from accordant_runtime.services.indexing import index_rows
 from accordant_runtime.services.indexing.index_names import stored_name
 from accordant_runtime.services.indexing.index_positions import DIGITS, END, Range, beginning_with
 from accordant_runtime.services.indexing.index_rows import Behind, IndexRows, Layout, columns
-from accordant_runtime.services.indexing.indexes import Change, Indexes, Searcher
+from accordant_runtime.services.indexing.indexes import UNKEPT, Change, Indexes, Searcher
 from accordant_runtime.services.lazy_variables import Loader
 from accordant_runtime.services.sql.table_names import table_names
 from accordant_runtime.services.sql.tables import Table, digest, loads, variable_table
@@ -79,7 +79,7 @@ class _Unlisted(Searcher):
     """Stands in while the database lacks a module's indexes. Only a search needs them."""
 
     def find(self, kind: str, queries: Callable[[], Any], summand: object = None) -> bool:
-        if summand is not None:
+        if kind in UNKEPT:
             return False
         raise Behind("its indexes were dropped")
 

@@ -38,6 +38,8 @@ Change: TypeAlias = tuple[str, Keys]
 Query: TypeAlias = tuple[int, list[Any], int, list[tuple[str, Any]]]
 """An index, a group, how many parts of the key precede the bounds, and those."""
 
+UNKEPT: Final = ("sum", "rows")
+
 _MIRRORED: Final = {"<": ">", "<=": ">=", ">": "<", ">=": "<=", "!=": "!="}
 
 
@@ -45,7 +47,7 @@ class _Dependency(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """A variable that an index reads.
 
     A write affects the `row` that has these places among its keys, or else the rows that another
-    `index` has in the group of its first `keys`.
+    `index` has in the group of its first `keys`. An index that nobody keeps may name neither.
     """
 
     variable: str
@@ -55,13 +57,16 @@ class _Dependency(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class Index(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """An entry of the module's table. `ties` names the function by which the code sorts a set."""
+    """An entry of the module's table. `ties` names the function by which the code sorts a set.
+
+    That is `none` for an index that nobody keeps.
+    """
 
     entry: str
     source: str
     reads: list[_Dependency]
     order: Literal["ascending", "descending", "equality"]
-    ties: Literal["repr", "_order"]
+    ties: Literal["repr", "_order", "none"]
     picks: bool
     counts: Literal["nothing", "groups", "ranges"]
     number: int = 0
@@ -105,8 +110,8 @@ class Indexes(Sequence[Index]):
     """The indexes of a module's service. Their positions begin with `name` (index_names.py).
 
     Those that read a `mapped` variable are left out, since other code writes to it unnoticed. They
-    can still be looked up by their numbers. So can those of `sums`, which no place keeps, and whose
-    numbers are negative.
+    can still be looked up by their numbers. So can the `sums`, which no place keeps, and whose
+    numbers are negative. They serve both sums and the searches for `rows`.
     """
 
     def __init__(
@@ -221,9 +226,10 @@ class Searcher:
         """Return False if the code must scan. Otherwise `found` has the answer.
 
         That is the size of a set, or those of its elements that decide the search. Only
-        the application's tables answer a sum, which has a `summand`.
+        the application's tables answer the kinds `UNKEPT`: a sum, which has a `summand`, and the
+        search for all matching rows.
         """
-        if summand is not None:
+        if kind in UNKEPT:
             return False
         try:
             if not self.failed and (outdated := self._store.outdated()):

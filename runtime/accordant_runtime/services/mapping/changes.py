@@ -76,6 +76,8 @@ class RowChanges:
             if variable := self._variables.get(write.variable):
                 by_row[variable.table, variable.row_id(write.keys)][variable] = write
                 self.written.append((write.variable, write.keys))
+        for table in dict.fromkeys(table for table, _ in by_row):
+            self._rows.load(table, [row_id for own, row_id in by_row if own is table])
         differences: list[_Difference] = []
         for (table, row_id), own in by_row.items():
             before = self.latest(table, row_id)

@@ -12,7 +12,8 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from contextlib import suppress
-from functools import cached_property
+from dataclasses import replace
+from functools import cached_property, lru_cache
 from typing import Any, Final
 
 from accordant_runtime.services.mapping.compiler import Slot
@@ -25,6 +26,7 @@ from accordant_runtime.services.sql.transaction import Violation
 from accordant_runtime.types import IntegerShape, IntShape, OptionShape, Shape
 
 _MILLISECOND_DIGITS: Final = 3
+_KEPT_VALUES: Final = 1024
 _FLOAT_DIGITS: Final = 14
 _UTC: Final = ("UTC", "UCT", "GMT", "GMT0", "GREENWICH", "UNIVERSAL", "ZULU")
 
@@ -49,6 +51,8 @@ class Column:
         self.shape = shape.content if isinstance(shape, OptionShape) else shape
         self.has_functions = options.read is not None
         self.is_number = isinstance(self.shape, IntegerShape | IntShape) and not self.has_functions
+        if field.kind is Kind.TIME and not self.is_number:  # then its forms need no order
+            field = replace(field, kind=Kind.OTHER)
         self.field = field
         self.stored = stored
         self.slot = Slot(field, stored.cast)
@@ -67,6 +71,14 @@ class Column:
                 f"it has the type {stored.type}, which rounds the spec's milliseconds; give it a "
                 f"precision of {_MILLISECOND_DIGITS} or more"
             )
+        if field.kind is Kind.INTEGER and not (field.is_custom or self.has_functions):
+            # A loop converts each key several times, and these conversions depend on nothing else.
+            for method in self.encode, self.decode:
+                vars(self)[method.__name__] = lru_cache(_KEPT_VALUES, typed=True)(method)
+
+    def outwards(self, value: Any) -> object:
+        """Return the application's value for one that `encode` has accepted."""
+        return self._conversion.outwards(value)
 
     def encode(self, value: Any) -> Wire:
         """Return a value's form in a statement. Raises `Violation`."""

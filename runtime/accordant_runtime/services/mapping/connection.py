@@ -394,8 +394,8 @@ class MappedTransactions(DatabaseConnection):
             if (found := translator(declaration, index, variables)) is not None:
                 self._translators[index.number] = found
         for table in dict.fromkeys(variable.table for variable in variables.values()):
-            searches = (one for one in self._translators.values() if one.table is table)
-            check_forms(table, [column for one in searches for column in one.columns])
+            searched = (column for one in self._translators.values() for column in one.columns)
+            check_forms(table, [column for column in searched if column in table.positions])
         for name in sorted({scan.variable for scan in self._usage.scans} & variables.keys()):
             if problem := null_keys.unintended(variables[name]):
                 raise Misfit(problem)
@@ -509,8 +509,12 @@ class MappedTransactions(DatabaseConnection):
         if not steps:
             return draft
         self._has_waited = time.monotonic() >= self._waits_from
+        self._before_writes()
         writes = self._dialect.store(steps, waits=self._has_waited)
         return Draft(draft.value, [*writes, *draft.statements])
+
+    def _before_writes(self) -> None:
+        """A node cannot run the library's code, so it leaves related rows to the database."""
 
     def _check_fingerprint(self, found: Result) -> None:
         """Raise `Outdated` if a migration has changed the tables since they were fitted."""

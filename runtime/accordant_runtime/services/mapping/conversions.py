@@ -10,9 +10,9 @@ from enum import Enum
 from typing import Any, Final, NamedTuple
 from uuid import UUID
 
-from accordant_runtime.payloads import pack, unpack
+from accordant_runtime.payloads import PayloadError, pack, unpack
 from accordant_runtime.services.mapping.declared import Converted
-from accordant_runtime.services.mapping.models import Convert, Field, Kind, Misfit
+from accordant_runtime.services.mapping.models import TIMES, Convert, Field, Kind, Misfit
 from accordant_runtime.types import (
     BoolShape,
     EnumShape,
@@ -24,6 +24,10 @@ from accordant_runtime.types import (
 )
 
 EPOCH: Final = datetime(1970, 1, 1, tzinfo=UTC)
+OWN_CLASSES: Final = (
+    "map its column with `Converted(COLUMN, read=…, write=…)`, whose `read` returns a plain value "
+    "such as a text"
+)
 _MILLISECOND: Final = timedelta(milliseconds=1)
 _MOST_PLACES: Final = 38
 _CLASSES: Final[Mapping[Kind, type]] = {
@@ -52,12 +56,12 @@ def conversion(
 ) -> Conversion:
     """Return the conversion for a field, in which some values `survive`. Raises `Misfit`."""
     if options.read is not None or options.write is not None:
-        return _by_functions(shape, options)
+        return _by_functions(shape, field, options)
     is_number = isinstance(shape, IntegerShape | IntShape)
     if options.places is not None and not (is_number and field.kind is Kind.DECIMAL):
         raise Misfit("`places` is for an `int` in a decimal column; take it out")
-    if options.truncate and not (is_number and field.kind is Kind.TIMESTAMP):
-        raise Misfit("`truncate` is for a time in a timestamp column; take it out")
+    if options.truncate and not (is_number and field.kind in TIMES):
+        raise Misfit("`truncate` is for an `int` in a column of timestamps or times; take it out")
     if options.members is not None and not isinstance(shape, EnumShape):
         raise Misfit("`members` is for an enum; take it out")
     if isinstance(shape, OpaqueShape):
@@ -85,7 +89,7 @@ def _instance_of(class_: type) -> Convert:
     return checked
 
 
-def _by_functions(shape: Shape, options: Converted) -> Conversion:
+def _by_functions(shape: Shape, field: Field, options: Converted) -> Conversion:
     """This checks that `write` undoes `read`, and `Column.encode` checks the opposite.
 
     So the functions pair the values that pass one to one. They need not keep any order.
@@ -109,7 +113,10 @@ def _by_functions(shape: Shape, options: Converted) -> Conversion:
             wanted = "a value" if is_opaque else class_.__name__
             raise Unfit(f"gets {type(found).__name__} from `read`, and the spec needs {wanted}")
         found = pack(found) if is_opaque else found
-        if outwards(found) != value:
+        pair = outwards(found), value
+        has_equality = any("__eq__" in vars(one) for one in type(value).__mro__[:-1])
+        written, stored = pair if has_equality else map(field.to_driver, pair)
+        if written != stored:
             raise Unfit("is not what `write` returns for the result of `read`")
         return found
 
@@ -121,7 +128,16 @@ def _opaque(field: Field) -> Conversion:
     """The class is checked, since a database would take `"1"` for `1`."""
     class_ = object if field.is_custom else _CLASSES.get(field.kind, object)
     checked = _instance_of(class_)
-    return Conversion(lambda value: checked(unpack(value)), lambda value: pack(checked(value)))
+
+    def inwards(value: object) -> object:
+        try:
+            return pack(checked(value))
+        except PayloadError:
+            raise Unfit(
+                f"is a {type(value).__name__}, which no spec can hold; {OWN_CLASSES}"
+            ) from None
+
+    return Conversion(lambda value: checked(unpack(value)), inwards)
 
 
 def _number(
@@ -132,6 +148,8 @@ def _number(
         return Conversion(int, lambda value: int(checked(value)))
     if field.kind is Kind.DECIMAL:
         return _scaled(options)
+    if field.kind is Kind.TIME:
+        return _time_of_day(options)
     if field.kind is Kind.TIMESTAMP:
         return _time(EPOCH if survives(EPOCH) else EPOCH.replace(tzinfo=None), options)
     return None
@@ -182,6 +200,16 @@ def _time(epoch: datetime, options: Converted) -> Conversion:
         return whole
 
     return Conversion(lambda value: epoch + value * _MILLISECOND, inwards)
+
+
+def _time_of_day(options: Converted) -> Conversion:
+    """An integer beyond one day would be read back as another, so its column refuses it."""
+    midnight = EPOCH.replace(tzinfo=None)
+    moment = _time(midnight, options)
+    return Conversion(
+        lambda value: moment.outwards(value).time(),
+        lambda value: moment.inwards(datetime.combine(midnight, value)),
+    )
 
 
 def _enum(

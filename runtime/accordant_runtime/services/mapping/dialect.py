@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass
 from enum import Enum
-from typing import Any, NamedTuple, Protocol, TypeAlias
+from typing import Any, Final, NamedTuple, Protocol, TypeAlias
 
 from accordant_runtime.services.mapping.models import Convert, Field, Kind, Model
 from accordant_runtime.services.mapping.statements import Constant, Expression, Term
@@ -16,6 +16,9 @@ Wire: TypeAlias = Any
 
 Row: TypeAlias = tuple[Wire, ...]
 Run: TypeAlias = Callable[[Sequence[Statement]], list[Result]]
+
+WRITING_BLOCK: Final = "DO /* write */"
+"""The beginning of a block whose errors may be about rows, as those of a write are."""
 
 
 @dataclass(frozen=True, eq=False, kw_only=True)
@@ -60,6 +63,7 @@ class Reference(NamedTuple):
     """A foreign key from the `columns` of a `table` to the `referenced` ones of its `target`.
 
     It `deletes` its rows with the target's, or `resets` their columns. It `follows` an update.
+    If it may be checked only by the commit, `deferrable` is its name, or that of its table.
     """
 
     table: TableName
@@ -69,6 +73,7 @@ class Reference(NamedTuple):
     deletes: bool
     resets: bool
     follows: bool
+    deferrable: str | None = None
 
 
 class Trigger(NamedTuple):
@@ -219,7 +224,7 @@ class Dialect(Protocol):
         """Return a column with the type of a query that converts it, and has no row."""
 
     def references(self, schemas: Collection[str | None]) -> list[Reference]:
-        """Return the foreign keys in some schemas, and all that change rows by themselves."""
+        """Return the foreign keys of some schemas, and all that change rows by themselves."""
 
     def partitions(self, table: TableName) -> set[TableName]:
         """Return a table and its partitions, as a `Reference` names them; none if it is missing.

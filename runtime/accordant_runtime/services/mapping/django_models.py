@@ -11,7 +11,7 @@ from typing import Any, Final
 from accordant_runtime.django_connections import call_and_close
 from accordant_runtime.services.mapping.django_statements import DjangoBuilder
 from accordant_runtime.services.mapping.library import Session
-from accordant_runtime.services.mapping.models import Choice, Field, Kind, Misfit, Model
+from accordant_runtime.services.mapping.models import Choice, Field, Kind, Misfit, Model, Parent
 from accordant_runtime.services.mapping.statements import Builder
 from accordant_runtime.services.sql.database_urls import as_url
 
@@ -25,6 +25,7 @@ _KINDS: Final = (
     (_models.IntegerField, Kind.INTEGER),
     (_models.DecimalField, Kind.DECIMAL),
     (_models.DateTimeField, Kind.TIMESTAMP),
+    (_models.TimeField, Kind.TIME),
     (_models.UUIDField, Kind.UUID),
     (_models.CharField | _models.TextField, Kind.TEXT),
 )
@@ -65,6 +66,7 @@ class Django:
             primary_key=[field.name for field in getattr(options, "pk_fields", [options.pk])],
             no_delete=_no_delete(model),
             hooks=_hooks(model),
+            parents=[*map(_parent, options.get_parent_list())],
         )
 
     def builder(self, schema: str | None, table: str, columns: Iterable[str]) -> Builder:
@@ -205,14 +207,14 @@ def _fills_itself(field: object) -> bool:
     return _overrides(field, {"pre_save"})
 
 
+def _parent(model: Any) -> Parent:
+    own = model._meta.local_concrete_fields
+    table = model._meta.db_table.strip('"').split('"."')[-1]
+    return Parent(model.__name__, table, {name for one in own for name in (one.name, one.attname)})
+
+
 def _no_delete(model: Any) -> str | None:
     """A foreign key refuses to leave a related row behind. Without one, nothing would."""
-    options = model._meta.concrete_model._meta
-    for parent in options.parents:
-        return (
-            f"{model.__name__} inherits from {parent.__name__}, whose row an operation would leave "
-            "behind; keep the row, or let the application delete it"
-        )
     for one in model._meta.get_fields(include_hidden=True):  # a proxy may add generic relations
         is_reverse = getattr(one, "on_delete", None) not in (None, _models.DO_NOTHING)
         if (is_reverse and not getattr(one.field, "db_constraint", False)) or hasattr(

@@ -88,6 +88,7 @@ def fit(
     relations = Relations(dialect, [*tables, *_tables_of(neighbours, dialect)], accepted)
     relations.check_opaque_types(tables)
     for table in tables:
+        _restrict_by_parents(table, fitter.models[table], tables)
         relations.restrict(table)
         own = {name for variable in table.variables for name in given[variable.name].accept}
         _restrict_by_hooks(table, fitter.models[table], own)
@@ -326,6 +327,12 @@ class _Fitter:
         if not isinstance(name, str):
             name = self._library.field_name(rows.model, name)
         if name not in model.fields:
+            for parent in (one for one in model.parents if name in one.fields):
+                raise Misfit(
+                    f"{model.name} inherits `{name}` from {parent.name}, and a variable is in one "
+                    f"table. Move the inherited fields to a second variable with the same key, "
+                    f"and map that with Rows({parent.name})"
+                )
             problem = "what is given is no column" if name is None else f"`{name}` is no column"
             raise Misfit(
                 f"{problem} of {model.name}'s own table; give `key` or `value` one of "
@@ -496,6 +503,19 @@ def _plan_changes(table: MappedTable, models: Sequence[Model]) -> None:
                     f"{model.name}; give the model a `version_id_generator`, or map that column "
                     "and raise it. If a trigger raises it, give it server_onupdate=FetchedValue()"
                 )
+
+
+def _restrict_by_parents(
+    table: MappedTable, models: Sequence[Model], tables: Sequence[MappedTable]
+) -> None:
+    """If the spec has the parent's rows too, its operation says whether one stays."""
+    owned = {one.stored.own_name for one in tables if one.owner}
+    for model in models:
+        for parent in (one for one in model.parents if one.table not in owned):
+            table.no_delete = table.no_delete or (
+                f"{model.name} inherits from {parent.name}, whose row an operation would leave "
+                f"behind; map {parent.name} too and remove from both, or keep the row"
+            )
 
 
 def _restrict_by_hooks(table: MappedTable, models: Sequence[Model], accepted: Set[str]) -> None:

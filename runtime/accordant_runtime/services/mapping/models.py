@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass
 from enum import Enum
 from typing import Any, Final, NamedTuple, TypeAlias
@@ -25,8 +25,13 @@ class Kind(Enum):
     TEXT = "text"
     DECIMAL = "decimals"
     TIMESTAMP = "timestamps"
+    TIME = "times of day"
     UUID = "UUIDs"
     OTHER = "values of another type"
+
+
+TIMES: Final = (Kind.TIMESTAMP, Kind.TIME)
+"""The kinds of which an integer counts milliseconds."""
 
 
 class Choice(NamedTuple):
@@ -79,6 +84,14 @@ class Field:
     targets: Sequence[tuple[str, str]] = ()
 
 
+class Parent(NamedTuple):
+    """A model with a `table` of its own, from which another inherits some `fields`."""
+
+    name: str
+    table: str
+    fields: Collection[str]
+
+
 @dataclass(frozen=True, kw_only=True)
 class Model:
     """A `table`, with its `fields` by each name that the user may write.
@@ -95,3 +108,4 @@ class Model:
     no_update: str | None = None
     no_delete: str | None = None
     hooks: Sequence[str] = ()
+    parents: Sequence[Parent] = ()

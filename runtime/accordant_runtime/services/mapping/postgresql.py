@@ -4,6 +4,7 @@ Values travel as text, which the adapters of the application's connection write 
 writes, and the queries that compare the tables with them, run in the block of the commit
 (engines/postgresql_script.py). So no row stays locked while a node is paused, and the server logs
 no row that it has refused. The library's statements are on one row, so the block repeats them.
+On the caller's connection, a loop of their own does that.
 """
 
 from __future__ import annotations
@@ -16,7 +17,7 @@ from datetime import datetime
 from decimal import Decimal
 from functools import lru_cache
 from itertools import groupby
-from typing import Any, Final
+from typing import Any, Final, TypeAlias
 
 from psycopg import abc, postgres
 from psycopg.adapt import PyFormat, Transformer
@@ -28,6 +29,7 @@ from accordant_runtime.services.engines.postgresql_session import check_tables, 
 from accordant_runtime.services.identity import parse_identity
 from accordant_runtime.services.mapping import tenants
 from accordant_runtime.services.mapping.dialect import (
+    WRITING_BLOCK,
     Batch,
     Expected,
     Reference,
@@ -43,7 +45,7 @@ from accordant_runtime.services.mapping.dialect import (
     not_as_written,
     quoted,
 )
-from accordant_runtime.services.mapping.models import Convert, Field, Kind, Misfit, Model
+from accordant_runtime.services.mapping.models import TIMES, Convert, Field, Kind, Misfit, Model
 from accordant_runtime.services.mapping.sessions import FUNCTION_CODE, Sessions
 from accordant_runtime.services.mapping.statements import Expression, Infix, Term, call
 from accordant_runtime.services.sql.transaction import Result, Statement
@@ -161,10 +163,13 @@ _REFERENCES: Final = """
             JOIN pg_catalog.pg_namespace AS n ON relnamespace = n.oid WHERE c.oid = confrelid),
         (SELECT json_agg(attname) FROM pg_catalog.pg_attribute
             WHERE attrelid = confrelid AND attnum = ANY (confkey)),
-        confdeltype, confupdtype
+        confdeltype, confupdtype,
+        CASE WHEN condeferrable THEN format('%s.%I', connamespace::regnamespace, conname) END
     FROM pg_catalog.pg_constraint
     WHERE contype = 'f' AND (confdeltype IN ('c', 'n', 'd') OR confupdtype IN ('c', 'n', 'd')
-        OR connamespace IN (SELECT oid FROM pg_catalog.pg_namespace WHERE nspname = ANY ($1)))"""
+        OR EXISTS (SELECT FROM pg_catalog.pg_class AS c
+            JOIN pg_catalog.pg_namespace AS n ON relnamespace = n.oid
+            WHERE c.oid IN (conrelid, confrelid) AND nspname = ANY ($1)))"""
 _FINGERPRINT: Final = """
     SELECT concat_ws(' ', id::oid, row_security_active(id),
         (SELECT sum(objid::int8) FROM pg_catalog.pg_depend
@@ -195,6 +200,9 @@ _HEADER: Final = 4
 _LARGEST_EXPONENT: Final = 1000
 _WITHOUT_OFFSET: Final = re.compile(r"[\d-]+ [\d:.]+")
 
+_Writes: TypeAlias = tuple[str, Sequence[Sequence[Wire]]]
+"""A statement on one row, and its parameters for each of some rows."""
+
 _GIVEN: Final = '"given row"'
 """The name under which a check has each row that was written, as a JSON array."""
 
@@ -202,7 +210,8 @@ _GIVEN: Final = '"given row"'
 class PostgreSQL:
     """The database of a `server`, which has connected. The library has opened its `sessions`.
 
-    If its transactions take `locks`, they are not SERIALIZABLE.
+    If its transactions take `locks`, they are not SERIALIZABLE. A connection that `is_borrowed`
+    has no block of the commit.
     """
 
     has_exact_sums = True
@@ -217,8 +226,10 @@ class PostgreSQL:
         adapters: Callable[[], Any],
         *,
         locks: bool = False,
+        is_borrowed: bool = False,
     ) -> None:
         self._locks = locks
+        self._is_borrowed = is_borrowed
         self.run: Run = server.run
         self._server = server
         self._sessions = sessions
@@ -323,7 +334,7 @@ class PostgreSQL:
         )
 
     def references(self, schemas: Collection[str | None]) -> list[Reference]:
-        """Return the foreign keys in some schemas, and all that change rows by themselves."""
+        """Return the foreign keys of some schemas, and all that change rows by themselves."""
         [found] = self.run([(_REFERENCES, [[*map(str, schemas)]])])
         return [
             Reference(
@@ -334,8 +345,9 @@ class PostgreSQL:
                 deletes=on_delete == "c",
                 resets=on_delete in ("n", "d"),
                 follows=on_update in ("c", "n", "d"),
+                deferrable=deferrable or None,
             )
-            for table, columns, target, referenced, on_delete, on_update in found
+            for table, columns, target, referenced, on_delete, on_update, deferrable in found
         ]
 
     def partitions(self, table: TableName) -> set[TableName]:
@@ -487,7 +499,7 @@ class PostgreSQL:
 
     def number(self, field: Field, places: int) -> Expression:
         """Return the spec's integer in a column, on which sums never overflow."""
-        if field.kind is not Kind.TIMESTAMP:
+        if field.kind not in TIMES:
             return Infix(field, "*", Term(f"{10**places}::numeric"))
         # A float has all milliseconds of the years that Python has.
         seconds = call("date_part", Term("'epoch'"), self.sorted(field, places))
@@ -495,7 +507,7 @@ class PostgreSQL:
 
     def sorted(self, field: Field, places: int) -> Expression:
         """Return what sorts as the spec's integer in a column does, with the same ties."""
-        is_time = field.kind is Kind.TIMESTAMP
+        is_time = field.kind in TIMES
         return call("date_trunc", Term("'milliseconds'"), field) if is_time else field
 
     def explain(self, batch: Batch) -> None:
@@ -505,8 +517,17 @@ class PostgreSQL:
     def store(self, steps: Sequence[Step], *, waits: bool) -> list[Statement]:
         """Return the statements that write rows, and then compare the tables with them."""
         limit = _GIVE_WAY if waits else _GIVE_WAY_AT_ONCE
-        stores = (one for step in steps for one in _storing(step, locks=self._locks))
-        return [(limit, ()), *stores]
+        return [(limit, ()), *(one for step in steps for one in self._storing(step))]
+
+    def _storing(self, step: Step) -> list[Statement]:
+        """Deferred constraints and triggers run at the end of each step, so inside the block."""
+        writes = [_writing(batch, locks=self._locks) for batch in step.batches]
+        return [
+            ("SET CONSTRAINTS ALL DEFERRED", ()),
+            *(_in_loop(writes) if self._is_borrowed else map(_in_block, writes)),
+            ("SET CONSTRAINTS ALL IMMEDIATE", ()),
+            *map(_comparing, step.expected),
+        ]
 
 
 def _found(run: Run, model: Model, path: Sequence[str]) -> tuple[str, ...] | None:
@@ -541,17 +562,6 @@ def earlier_schema(
         if not any(run([(_TABLE, [one.name, json.dumps([one.schema])]) for one in others])):
             return schema
     return None
-
-
-def _storing(step: Step, *, locks: bool) -> list[Statement]:
-    """Deferred constraints and triggers run at the end of each step, and so inside the block."""
-    batches, expected = step
-    return [
-        ("SET CONSTRAINTS ALL DEFERRED", ()),
-        *(_writing(batch, locks=locks) for batch in batches),
-        ("SET CONSTRAINTS ALL IMMEDIATE", ()),
-        *map(_comparing, expected),
-    ]
 
 
 def _qualified(schema: str, table: str) -> str:
@@ -605,7 +615,7 @@ def _given(position: int, cast: str) -> str:
     return _part(f"{_GIVEN}.parts", position, cast)
 
 
-def _writing(batch: Batch, *, locks: bool) -> Statement:
+def _writing(batch: Batch, *, locks: bool) -> _Writes:
     text = batch.statement.text
     if batch.use is Use.INSERT and batch.key[0].is_numbered:  # it may be GENERATED ALWAYS
         text = text.replace(") VALUES (", ") OVERRIDING SYSTEM VALUE VALUES (", 1)
@@ -615,8 +625,32 @@ def _writing(batch: Batch, *, locks: bool) -> Statement:
         # failure, which is repeated. A duplicate in any other column remains a violation. Django
         # has no such clause for chosen columns.
         text += f" ON CONFLICT ({', '.join(quoted(one.name) for one in batch.key)}) DO NOTHING"
-    rows = [*map(batch.statement.values, batch.rows)]
+    return text, [*map(batch.statement.values, batch.rows)]
+
+
+def _in_block(writes: _Writes) -> Statement:
+    text, rows = writes
     return text, [Json(_json(rows[0])) if len(rows) == 1 else ForEach(_json(rows))]
+
+
+def _in_loop(writes: Sequence[_Writes]) -> list[Statement]:
+    """Return at most two statements for any writes. Each row ends with the number of its text."""
+    each = [(text, row) for text, rows in writes for row in rows]
+    if len(each) <= 2:
+        return [(text, [_json(row)]) for text, row in each]
+    texts = [*dict.fromkeys(text for text, _ in writes)]
+    cases = " ".join(
+        f"WHEN '{at}' THEN {text.replace('($1::jsonb ->> ', f'({_GIVEN} ->> ')};"
+        for at, text in enumerate(texts)
+    )
+    body = f"""#variable_conflict use_column
+        DECLARE {_GIVEN} jsonb; BEGIN
+        FOR {_GIVEN} IN SELECT jsonb_array_elements(current_setting('accordant.rows')::jsonb) LOOP
+            CASE {_GIVEN} ->> -1 {cases} END CASE;
+        END LOOP; END"""
+    rows = _json([[*row, texts.index(text)] for text, row in each])
+    upload = "SELECT length(set_config('accordant.rows', $1, true))"
+    return [(upload, [rows]), (f"{WRITING_BLOCK} {literal(body)}", ())]
 
 
 def _comparing(expected: Expected) -> Statement:

@@ -76,18 +76,15 @@ def lookup(table: MappedTable, key: Sequence[Any]) -> Statement:
     return table.lookup.bound([column.encode_to_find(value) for column, value in pairs])
 
 
-def lookups(table: MappedTable, keys: Sequence[Sequence[Any]]) -> Statement:
-    """Return the query for the rows with some keys, in their order. Raises `Violation`."""
-    if len(keys) == 1:
-        return lookup(table, keys[0])
+def among(table: MappedTable, column: Column, values: Sequence[Any]) -> Where:
+    """Return the condition that a column has one of some values. Raises `Violation`."""
+    wires = [*map(column.encode_to_find, values)]
+    # A power of two keeps the number of different statements small.
+    wires += wires[-1:] * ((1 << (len(wires) - 1).bit_length()) - len(wires))
     where = Where(table)
-    columns = [*map(where.column, table.key)]
-    rows = []
-    for key in keys:
-        wires = map(Column.encode_to_find, table.key, key)
-        rows.append(call("", *map(where.parameter, table.key, wires)))
-    where.conditions.append(Infix(call("", *columns), "IN", call("", *rows)))
-    return where.rows([*map(Order, columns)])
+    listed = call("", *(where.parameter(column, wire) for wire in wires))
+    where.conditions.append(Infix(where.column(column), "IN", listed))
+    return where
 
 
 def refuse_other_forms(table: MappedTable, shares: Mapping[Column, Any]) -> None:

@@ -10,30 +10,36 @@ from __future__ import annotations
 import operator
 from collections.abc import Iterator, Mapping, Sequence
 from functools import reduce
+from types import FunctionType
 from typing import Any, Final, NamedTuple, assert_never
 
-from accordant_runtime.contract import Role
 from accordant_runtime.services.declaration import Declaration
 from accordant_runtime.services.indexing.indexes import Index, Query
 from accordant_runtime.services.mapping import symbolic
 from accordant_runtime.services.mapping.columns import Column
+from accordant_runtime.services.mapping.dialect import Wire
 from accordant_runtime.services.mapping.layout import MappedTable, Variable
-from accordant_runtime.services.mapping.models import Kind
+from accordant_runtime.services.mapping.models import TIMES, Kind
 from accordant_runtime.services.mapping.queries import Where, is_null
 from accordant_runtime.services.mapping.statements import Expression, Infix, Order, Term
 from accordant_runtime.services.mapping.symbolic import (
     Bound,
     Entries,
     Equals,
+    Guess,
     Is,
     IsNull,
     Number,
     Opaque,
+    Plain,
+    StandIn,
     Terms,
     Test,
     UnknownRow,
+    Within,
 )
 from accordant_runtime.services.sql.transaction import Violation
+from accordant_runtime.types import IntegerShape, IntShape
 
 _SIGNS: Final = {
     "<": operator.lt,
@@ -82,64 +88,87 @@ def _flattened(values: Sequence[Any]) -> Iterator[Any]:
 
 
 class Translator:
-    """Translates the searches of one `index`, all of whose variables are in the `table`.
+    """Translates the searches of one `index`, whose `source` is in the `table`.
 
-    `columns` are those that its searches test or sort by, in the best order for an index. If they
-    select rows by the value of a column, that is `selected_by`.
+    `columns` are those that its searches test or sort by, in the best order for an index. They
+    select rows by the values in the columns `selected_by`. If it `is_exact`, SQL can make all their
+    tests.
     """
 
-    def __init__(self, code: Role, index: Index, source: Variable) -> None:
+    def __init__(
+        self, declaration: Declaration, index: Index, variables: Mapping[str, Variable]
+    ) -> None:
         self.index = index
-        self.source = source
-        self.table = source.table
-        self._code = code
+        self.source = variables[index.source]
+        self.table = self.source.table
+        self._code = declaration.code()
+        self._method = _without_hashing(getattr(type(self._code), index.entry))
+        self._shapes = declaration.variables
+        self._variables = variables
         self.columns: list[Column] = []
-        given: list[Column] = []
+        self.is_exact = True
+        given: list[tuple[UnknownRow, Column]] = []
         constant: list[Column] = []
         for tests, entry in symbolic.paths(self.table, self._entry):
             if entry is not None:
                 self._note_columns(tests, entry)
-                given += filter(None, map(_only_column, _flattened(entry[0])))
+                given += filter(None, map(symbolic.origin, _flattened(entry[0])))
                 constant += equations(tests)
-        self.selected_by = next(iter([*given, *constant]), None)
+        self.selected_by = [(self.table, column) for column in constant[:1]]
+        if given:
+            row, column = min(given, key=lambda one: len(one[0].joins))
+            tables = self.table, *(join.table for join in row.joins)
+            links = zip(tables, row.joins, strict=False)
+            foreign = ((own, one.columns) for own, one in links if [*one.columns] != own.key)
+            self.selected_by = [(own, column) for own, columns in foreign for column in columns]
+            self.selected_by.append((row.table, column))
 
-    def alternatives(self, query: Query) -> list[Alternative]:
-        """Return the queries for a search. Raises `Violation`, and anything if there are none."""
+    def matching(self, query: Query) -> list[tuple[list[Test], list[Any]]]:
+        """Return the tests and the key of each path that matches. It may raise anything."""
 
         def key_if_matching(row: UnknownRow) -> list[Any] | None:
             entry = self._entry(row)
             return [*_flattened(entry[1])] if matches(self.index, entry, query) else None
 
         found = symbolic.paths(self.table, key_if_matching)
-        return [self._alternative(tests, key) for tests, key in found if key is not None]
+        return [(tests, key) for tests, key in found if key is not None]
 
     def selects(self, query: Query, row: UnknownRow) -> bool:
         """Whether a row matches a query, on the path that it is on."""
         return matches(self.index, self._entry(row), query)
 
     def _entry(self, row: UnknownRow) -> Any:
-        for variable in self.table.variables:
-            setattr(self._code, self._code.VARIABLES[variable.name], Entries(row, variable))
-        return getattr(self._code, self.index.entry)(*map(row.value, self.source.keys))
+        for name in (read.variable for read in self.index.reads):
+            value = (
+                Entries(row, self._variables[name])
+                if name in self._variables
+                else symbolic.any_value(row, self._shapes[name], name)
+            )
+            setattr(self._code, self._code.VARIABLES[name], value)
+        return self._method(self._code, *map(row.value, self.source.keys))
 
     def _note_columns(self, tests: Sequence[Test], entry: Any) -> None:
-        equal = [test.column for test in tests if not isinstance(test, Bound)]
+        equal = [test.column for test in tests if isinstance(test, IsNull | Is | Equals)]
+        self.is_exact &= all(isinstance(test, Plain) for test in tests)
         for value in _flattened(entry):
-            if isinstance(value, Opaque):
-                value.require_comparable()
+            if isinstance(value, Opaque) and value.is_comparable:
                 equal.append(value.column)
-            elif isinstance(value, Number):
-                value.require_comparable()
+            elif isinstance(value, Number) and value.is_comparable:
                 equal += [column for column, _ in value.terms]
+            elif isinstance(value, StandIn):
+                self.is_exact = False
         bounded = [column for one in tests if isinstance(one, Bound) for column, _ in one.terms]
         self.columns = [*dict.fromkeys([*self.columns, *equal, *bounded])]
 
-    def _alternative(self, tests: Sequence[Test], key: Sequence[Any]) -> Alternative:
+    def alternative(self, tests: Sequence[Test], key: Sequence[Any]) -> Alternative:
+        """Return the query for a path. Raises `Violation`, and `TypeError` if none is exact."""
         where = Where(self.table)
         where.conditions += [condition(self.table, where, test) for test in tests]
         if self.index.order == "equality":
             return Alternative(where, equations(tests), (), ())
-        if any(not isinstance(part, Number | int) for part in key):
+        if not all(
+            one.is_comparable if isinstance(one, Number) else isinstance(one, int) for one in key
+        ):
             raise TypeError("only integers have the same order in SQL")
         sums = [part.terms for part in key if isinstance(part, Number) and part.terms]
         order = [self._order(where, terms, is_last=terms is sums[-1]) for terms in sums]
@@ -158,25 +187,23 @@ class Translator:
         return Order(key, is_descending != (factor < 0))
 
 
+def _without_hashing(method: FunctionType) -> FunctionType:
+    """Return a method that has `x in (1, 2)` for `x in {1, 2}`, since no stand-in has a hash."""
+    code = method.__code__
+    constants = [tuple(one) if isinstance(one, frozenset) else one for one in code.co_consts]
+    return FunctionType(code.replace(co_consts=tuple(constants)), method.__globals__)
+
+
 def translator(
     declaration: Declaration, index: Index, variables: Mapping[str, Variable]
 ) -> Translator | None:
-    """Return None unless an index reads a single mapped row, in ways that SQL can repeat."""
-    source = variables.get(index.source)
-    if source is None:
-        return None
-    if not {read.variable for read in index.reads} <= {one.name for one in source.table.variables}:
+    """Return None unless an index is over mapped rows, and its method can run on unknown ones."""
+    if index.source not in variables:
         return None
     try:
-        return Translator(declaration.code(), index, source)
+        return Translator(declaration, index, variables)
     except Exception:  # the code may do anything with a stand-in
         return None
-
-
-def _only_column(value: object) -> Column | None:
-    if isinstance(value, Number) and symbolic.is_plain(value.terms):
-        return value.terms[0][0]
-    return value.column if isinstance(value, Opaque) else None
 
 
 def equations(tests: Sequence[Test]) -> dict[Column, Any]:
@@ -194,7 +221,7 @@ def equations(tests: Sequence[Test]) -> dict[Column, Any]:
 
 
 def condition(table: MappedTable, where: Where, test: Test) -> Expression:
-    """Return a test as SQL, whose parameters are added to `where`."""
+    """Return a test as SQL, whose parameters are added to `where`. Raises `TypeError`."""
     match test:
         case IsNull(column, holds):
             return is_null(column, holds=holds)
@@ -202,12 +229,23 @@ def condition(table: MappedTable, where: Where, test: Test) -> Expression:
             # It is a constant of the spec. With a parameter, no partial index could serve.
             return Infix(where.column(column), "=", table.dialect.literal(column.encode(member)))
         case Equals(column, value, holds):
-            parameter = where.parameter(column, column.encode_to_find(value))
+            is_integer = isinstance(column.shape, IntegerShape | IntShape)
+            wire = _limit(column, value) if is_integer else column.encode_to_find(value)
+            parameter = where.parameter(column, wire)
             return Infix(where.column(column), "=" if holds else "<>", parameter)
         case Bound():
             return _bound(table, where, test)
+        case Guess() | Within():
+            raise TypeError("SQL has no exact form of this")
         case _:
             assert_never(test)
+
+
+def _limit(column: Column, value: object) -> Wire:
+    try:
+        return column.encode_to_find(value)
+    except Violation:
+        raise TypeError("the column has no such value to compare with") from None
 
 
 def _bound(table: MappedTable, where: Where, test: Bound) -> Expression:
@@ -218,15 +256,11 @@ def _bound(table: MappedTable, where: Where, test: Bound) -> Expression:
     kind = column.field.kind
 
     def compared(sign: str, value: int) -> Expression:
-        try:
-            wire = column.encode(value)
-        except Violation:
-            raise TypeError("the column has no such value to compare with") from None
-        limit = where.parameter(column, table.dialect.lower_bound(wire, kind, column.places))
-        return Infix(where.column(column), sign, limit)
+        wire = table.dialect.lower_bound(_limit(column, value), kind, column.places)
+        return Infix(where.column(column), sign, where.parameter(column, wire))
 
     may_drift = kind is Kind.DECIMAL and not table.dialect.has_exact_decimals
-    if test.sign == "=" and (kind is Kind.TIMESTAMP or may_drift):
+    if test.sign == "=" and (kind in TIMES or may_drift):
         if test.holds:
             return Infix(compared(">=", test.limit), "AND", compared("<", test.limit + 1))
         return Infix(compared("<", test.limit), "OR", compared(">=", test.limit + 1))

@@ -5,6 +5,9 @@ its stored rows. Those that the transaction has changed are left out of its answ
 by the module's own method instead. So is every row that the database has found.
 
 For a sum, what the changed rows have added to the database's total is taken out again.
+
+If SQL cannot make all tests of a search, or the code wants all matching rows, a group of rows is
+read (selections.py), and that method tests each.
 """
 
 from __future__ import annotations
@@ -16,18 +19,26 @@ from typing import Any, Final, TypeAlias
 
 from accordant_runtime.contract import Role, Write
 from accordant_runtime.services.indexing.indexes import Change, Indexes, Query, Searcher
+from accordant_runtime.services.mapping import sums
 from accordant_runtime.services.mapping.changes import RowChanges
 from accordant_runtime.services.mapping.dialect import Row
 from accordant_runtime.services.mapping.layout import MappedTable, RowId, Variable
-from accordant_runtime.services.mapping.search_queries import Alternative, Translator, matches
-from accordant_runtime.services.mapping.sums import Selection
-from accordant_runtime.services.mapping.symbolic import Entries, StandIn, UnknownRow
+from accordant_runtime.services.mapping.search_queries import (
+    Alternative,
+    Translator,
+    equations,
+    matches,
+)
+from accordant_runtime.services.mapping.selections import Paths, Selector, scope_of
+from accordant_runtime.services.mapping.symbolic import Entries, Plain, StandIn, Test, UnknownRow
 from accordant_runtime.services.mapping.transaction import MappedTransaction
 from accordant_runtime.services.sql.tables import Table
 from accordant_runtime.services.sql.transaction import Failure, Result, Statement
 
 Summand: TypeAlias = Callable[[Any], Any]
 """What an element adds to a sum. It reads the variables of the code that asks."""
+
+_Keyed: TypeAlias = Sequence[tuple[Sequence[Test], Sequence[Any]]]
 
 _TIES: Final = 16
 """Up to so many rows with the least key are returned, so that the code chooses as in a scan. The
@@ -106,9 +117,9 @@ class MappedSearcher:
             return sum(map(self._count, wanted))
         return {element for query in wanted for element in self._elements(kind, query)}
 
-    def _changed(self, translator: Translator) -> set[RowId]:
-        by_name = {variable.name: variable for variable in translator.table.variables}
-        changed = set(self._changes.changed_in(translator.table))
+    def _changed(self, table: MappedTable) -> set[RowId]:
+        by_name = {variable.name: variable for variable in table.variables}
+        changed = set(self._changes.changed_in(table))
         for name, keys in self._own.open_writes:
             if name in by_name:
                 changed.add(by_name[name].row_id(keys))
@@ -119,17 +130,32 @@ class MappedSearcher:
         entry = getattr(code, translator.index.entry)(*translator.source.keys_of(row_id))
         return matches(translator.index, entry, query)
 
-    def _alternatives(self, translator: Translator, query: Query) -> list[Alternative]:
-        alternatives = translator.alternatives(query)
-        for one in alternatives:
-            self._rows.selecting(translator.table, one.equal)
+    def _all_matching(self, query: Query, paths: Paths, *, any_member: bool = False) -> list[Any]:
+        """Read the rows that may be on some paths, and return the last key of each that matches."""
+        translator = self._translators[query[0]]
+        selector = Selector(self._rows, self._changed, self._run)
+        found = selector.candidates(translator.table, paths, any_member=any_member)
+        matching = (one for one in found if self._matches(self._code, query, one))
+        return [translator.source.keys_of(one)[-1] for one in matching]
+
+    def _alternatives(self, translator: Translator, paths: _Keyed) -> list[Alternative] | None:
+        """Return queries for exactly the stored rows on some paths, if there are such."""
+        try:
+            alternatives = [translator.alternative(*path) for path in paths]
+        except TypeError:
+            return None
+        self._rows.selecting(translator.table, *(one.equal for one in alternatives))
         return alternatives
 
     def _count(self, query: Query) -> int:
         translator = self._translators[query[0]]
-        statements = [one.where.count() for one in self._alternatives(translator, query)]
-        count = sum(int(result[0][0]) for result in self._run(translator, statements))
-        if changed := self._changed(translator):
+        table = translator.table
+        paths = translator.matching(query)
+        if (alternatives := self._alternatives(translator, paths)) is None:
+            return len(self._all_matching(query, _tests(paths)))
+        statements = [one.where.count() for one in alternatives]
+        count = sum(int(result[0][0]) for result in self._run(table, statements))
+        if changed := self._changed(table):
             stored = self._stored()
             count -= sum(self._matches(stored, query, row_id) for row_id in changed)
             count += sum(self._matches(self._code, query, row_id) for row_id in changed)
@@ -140,6 +166,8 @@ class MappedSearcher:
         table, source = translator.table, translator.source
 
         def of_unknown(row: UnknownRow) -> Any:
+            if not translator.selects(query, row):
+                return 0
             with self._reading(table, lambda variable: Entries(row, variable)):
                 return summand(row.value(source.keys[-1]))
 
@@ -147,14 +175,14 @@ class MappedSearcher:
             matching = (one for one in row_ids if self._matches(code, query, one))
             return sum(summand(source.keys_of(one)[-1]) for one in matching)
 
-        selection = Selection(translator, query, lambda one: self._run(translator, [one])[0])
-        self._rows.selecting(table, selection.equal)
-        changed = self._changed(translator)
-        total = selection.total(of_unknown)
+        paths = _tests(translator.matching(query))
+        total = None
+        if all(isinstance(test, Plain) for path in paths for test in path):
+            self._rows.selecting(table, equations(scope_of(paths, any_member=True)))
+            total = sums.total(table, paths, of_unknown, lambda one: self._run(table, [one])[0])
         if total is None:
-            found = {self._rows.keep(table, row) for row in selection.rows()}
-            return of_rows(self._code, found | changed)
-        if changed:
+            return sum(map(summand, self._all_matching(query, paths, any_member=True)))
+        if changed := self._changed(table):
             stored = self._stored()
             with self._reading(table, lambda one: getattr(stored, stored.VARIABLES[one.name])):
                 total -= of_rows(stored, changed)
@@ -175,21 +203,24 @@ class MappedSearcher:
             for name, one in before.items():
                 setattr(code, name, one)
 
-    def _elements(self, kind: str, query: Query) -> Iterator[Any]:
+    def _elements(self, kind: str, query: Query) -> Iterable[Any]:
         translator = self._translators[query[0]]
         table = translator.table
-        changed = self._changed(translator)
+        paths = translator.matching(query)
+        alternatives = None if kind == "rows" else self._alternatives(translator, paths)
+        if alternatives is None:
+            return self._all_matching(query, _tests(paths))
+        changed = self._changed(table)
         most = _TIES if kind == "first" else 1
         # A power of two keeps the number of different statements small.
         limit = 1 << (most + len(changed) - 1).bit_length()
-        alternatives = self._alternatives(translator, query)
         for one in alternatives if kind == "first" else ():
             one.where.leave_out_null(one.sorted_by)  # which the databases sort differently
         statements = [
             one.where.rows(one.order if kind == "first" else (), limit) for one in alternatives
         ]
         found = [row_id for row_id in changed if self._matches(self._code, query, row_id)]
-        for one, result in zip(alternatives, self._run(translator, statements), strict=True):
+        for one, result in zip(alternatives, self._run(table, statements), strict=True):
             rows = (row for row in table.dialect.rows(result) if table.row_id(row) not in changed)
             for row in _least(translator, one, islice(rows, most)):
                 found.append(self._rows.keep(table, row))
@@ -197,12 +228,16 @@ class MappedSearcher:
                     raise ValueError("the database has compared a value differently")
         return (translator.source.keys_of(row_id)[-1] for row_id in found)
 
-    def _run(self, translator: Translator, statements: Sequence[Statement]) -> list[Result]:
+    def _run(self, table: MappedTable, statements: Sequence[Statement]) -> list[Result]:
         """The code asks twice for a `first`, and the stored rows do not change meanwhile."""
         wanted = [(text, tuple(values)) for text, values in statements]
-        if new := [one for one in wanted if one not in self._results]:
-            self._results.update(zip(new, translator.table.dialect.run(new), strict=True))
+        if new := [one for one in dict.fromkeys(wanted) if one not in self._results]:
+            self._results.update(zip(new, table.dialect.run(new), strict=True))
         return [self._results[one] for one in wanted]
+
+
+def _tests(paths: _Keyed) -> Paths:
+    return [tests for tests, _ in paths]
 
 
 def _least(translator: Translator, alternative: Alternative, rows: Iterator[Row]) -> list[Row]:

@@ -23,6 +23,7 @@ from accordant_runtime.services.mapping.models import (
     Kind,
     Misfit,
     Model,
+    Parent,
 )
 from accordant_runtime.services.mapping.sqlalchemy_statements import (
     SQLAlchemyBuilder,
@@ -41,6 +42,7 @@ _KINDS: Final = (
     (_sql.Float | _sql.Enum, Kind.OTHER),
     (_sql.Numeric, Kind.DECIMAL),
     (_sql.DateTime, Kind.TIMESTAMP),
+    (_sql.Time, Kind.TIME),
     (_sql.String, Kind.TEXT),
 )
 _LOCAL_CLOCKS: Final = (datetime.now, datetime.today)
@@ -104,7 +106,7 @@ class SQLAlchemy:
         attributes = mapper.columns.items()
         fields |= {name: by_column[one] for name, one in attributes if one in by_column}
         names = {field: name for name, field in fields.items()}
-        own = (one for one in mappers if one.local_table is table)
+        own = [one for one in mappers if one.local_table is table]
         return Model(
             name=getattr(model, "__name__", table.name),
             schema=self._schemas.get(table.schema, table.schema),
@@ -114,6 +116,7 @@ class SQLAlchemy:
             no_update=_no_update(table, mappers),
             no_delete=next(filter(None, map(_no_delete, own)), None),
             hooks=[hook for one in mappers for hook in _hooks(one)],
+            parents=[parent for one in own for parent in _parents(one)],
         )
 
     def builder(self, schema: str | None, table: str, columns: Iterable[str]) -> Builder:
@@ -365,17 +368,19 @@ def _no_update(table: Any, mappers: Sequence[Any]) -> str | None:
     return None
 
 
+def _parents(mapper: Any) -> Iterator[Parent]:
+    while mapper.inherits is not None and not mapper.concrete:
+        is_joined, mapper = not mapper.single, mapper.inherits
+        if is_joined:
+            yield Parent(mapper.class_.__name__, mapper.local_table.name, mapper.columns.keys())
+
+
 def _no_delete(mapper: Any) -> str | None:
     """A foreign key refuses to leave a related row behind. Without one, nothing would.
 
     The public way to a relationship would configure all mappers, which fails for good if the
     application has not imported them all yet.
     """
-    if mapper.inherits is not None and not (mapper.single or mapper.concrete):
-        return (
-            f"{mapper.class_.__name__} inherits from {mapper.inherits.class_.__name__}, whose row "
-            "an operation would leave behind; keep the row, or let the application delete it"
-        )
     for one in mapper._props.values():
         if not isinstance(one, _sql.orm.RelationshipProperty) or not one.cascade.delete:
             continue

@@ -38,7 +38,7 @@ from accordant_runtime.services.mapping.dialect import (
     quoted,
     reason_of,
 )
-from accordant_runtime.services.mapping.models import Convert, Field, Kind, Misfit, Model
+from accordant_runtime.services.mapping.models import TIMES, Convert, Field, Kind, Misfit, Model
 from accordant_runtime.services.mapping.statements import Expression, Infix, Term, call
 from accordant_runtime.services.sql.transaction import Failure, Result, Statement, Violation
 
@@ -53,7 +53,8 @@ _TRIGGER: Final = re.compile(
     r"\b(INSERT|UPDATE|DELETE)\s+(?:ON|OF)\b(.*)", re.IGNORECASE | re.DOTALL
 )
 _REFERENCES: Final = """
-    SELECT tables.name, keys."from", keys."table", keys."to", on_delete, on_update, keys.id
+    SELECT tables.name, keys."from", keys."table", keys."to", on_delete, on_update,
+        upper(tables.sql) LIKE '%DEFERRED%', keys.id
     FROM sqlite_master AS tables, pragma_foreign_key_list(tables.name) AS keys
     WHERE tables.type = 'table' ORDER BY tables.name, keys.id, keys.seq"""
 _LINKS: Final = """
@@ -67,7 +68,11 @@ _FINGERPRINT: Final = """
 _RESETS: Final = ("SET NULL", "SET DEFAULT")
 _BITS: Final = 64
 _ONE_FORM: Final = (Kind.INTEGER, Kind.BOOLEAN, Kind.TEXT, Kind.UUID)
-_TIME: Final = re.compile(r"\d{4}-\d\d-\d\d \d\d:\d\d:\d\d(\.\d{3,6})?", re.ASCII)
+_SECONDS: Final = {Kind.TIMESTAMP: "2000-01-31 23:59:59", Kind.TIME: "23:59:59"}
+_TIMES: Final = {
+    kind: re.compile(re.sub(r"\d", "[0-9]", seconds) + r"(\.[0-9]{3,6})?")
+    for kind, seconds in _SECONDS.items()
+}
 _MOMENT: Final = re.compile(r"((?:[\d-]{10} )?\d\d:\d\d:\d\d)\.?(\d*)", re.ASCII)
 _DATE: Final = re.compile(r"\d{4}-\d\d-\d\d", re.ASCII)
 _UUID: Final = re.compile("[0-9a-fA-F]{8}(-?[0-9a-fA-F]{4}){4}[0-9a-fA-F]{8}")
@@ -186,7 +191,7 @@ class SQLite:
         found = []
         for _, group in groupby(self._query(_REFERENCES), lambda row: (row[0], row[-1])):
             rows = [*group]
-            table, _, target, named, on_delete, on_update, _ = rows[0]
+            table, _, target, named, on_delete, on_update, is_deferred, _ = rows[0]
             reference = Reference(
                 TableName(None, _folded(table)),
                 [row[1] for row in rows],
@@ -195,6 +200,7 @@ class SQLite:
                 deletes=on_delete == "CASCADE",
                 resets=on_delete in _RESETS,
                 follows=on_update in ("CASCADE", *_RESETS),
+                deferrable=table if is_deferred else None,
             )
             found.append(reference)
         return found
@@ -278,7 +284,7 @@ class SQLite:
 
         `CURRENT_TIMESTAMP` has no fraction, and a decimal may have drifted.
         """
-        if kind is Kind.TIMESTAMP and "." in value:
+        if kind in TIMES and "." in value:
             return value.rstrip("0").removesuffix(".")
         if kind is Kind.DECIMAL:
             if abs(value) * 10**places >= _MOST_UNITS:
@@ -294,8 +300,8 @@ class SQLite:
         """Raise `Unfit` if a query would not take a form for what a plain field has `found`."""
         if kind is Kind.BOOLEAN and value not in (0, 1):
             raise Unfit("is neither 0 nor 1; store it as the model does")
-        if kind is Kind.TIMESTAMP and not (isinstance(value, str) and _TIME.fullmatch(value)):
-            raise Unfit("is not written as 2000-01-31 23:59:59.000000; store it as the model does")
+        if kind in TIMES and not (isinstance(value, str) and _TIMES[kind].fullmatch(value)):
+            raise Unfit(f"is not written as {_SECONDS[kind]}.000000; store it as the model does")
         if kind is Kind.UUID and value != found.hex:
             raise Unfit("is not 32 hexadecimal digits in lower case; store it as the model does")
         if kind is Kind.DECIMAL and not _is_near(value, found, places):
@@ -308,8 +314,8 @@ class SQLite:
             return Infix(call("typeof", field), "NOT IN", Term("('integer', 'null')"))
         if kind is Kind.BOOLEAN:
             return Infix(field, "NOT IN", Term("(0, 1)"))
-        if kind is Kind.TIMESTAMP:
-            seconds = "dddd-dd-dd dd:dd:dd"
+        if kind in TIMES:
+            seconds = re.sub(r"\d", "d", _SECONDS[kind])
             forms = (seconds, *(f"{seconds}.{'d' * digits}" for digits in (6, 3, 4, 5)))
             patterns = (self.literal(one.replace("d", "[0-9]")) for one in forms)
             tests = (Infix(field, "NOT GLOB", pattern) for pattern in patterns)
@@ -350,8 +356,8 @@ class SQLite:
 
     def sorted(self, field: Field, places: int) -> Expression:
         """Return what sorts as the spec's integer in a column does, with the same ties."""
-        if field.kind is Kind.TIMESTAMP:
-            length = self.literal(len("2000-01-01 00:00:00.000"))
+        if field.kind in TIMES:
+            length = self.literal(len(f"{_SECONDS[field.kind]}.000"))
             return call("substr", Infix(field, "||", Term("'.000'")), Term("1"), length)
         if field.kind is Kind.DECIMAL:
             return call("round", Infix(field, "*", Term(f"1e{places}")))

@@ -14,27 +14,27 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from decimal import Decimal
-from functools import partial, reduce
+from functools import reduce
 from typing import Any, Final
 
-from accordant_runtime.services.indexing.indexes import Query
 from accordant_runtime.services.mapping import symbolic
 from accordant_runtime.services.mapping.columns import Column
-from accordant_runtime.services.mapping.dialect import Dialect, Row
+from accordant_runtime.services.mapping.dialect import Dialect
+from accordant_runtime.services.mapping.layout import MappedTable
 from accordant_runtime.services.mapping.models import Kind
 from accordant_runtime.services.mapping.queries import Where, is_null
-from accordant_runtime.services.mapping.search_queries import Translator, condition, equations
+from accordant_runtime.services.mapping.search_queries import condition
+from accordant_runtime.services.mapping.selections import Paths, columns_in, scope_of
 from accordant_runtime.services.mapping.statements import NEVER, Expression, Infix, Term, call
 from accordant_runtime.services.mapping.symbolic import (
     Bound,
-    Equals,
-    Is,
     Number,
     Test,
     UnknownRow,
+    identity,
 )
 from accordant_runtime.services.sql.transaction import Failure, Result, Statement
-from accordant_runtime.types import BoolShape, IntShape
+from accordant_runtime.types import IntShape
 
 _ADDED: Final = (Kind.INTEGER, Kind.DECIMAL)
 _MOST_AGGREGATES: Final = 200
@@ -42,112 +42,61 @@ _HALF: Final = 32
 """SQLite's sums overflow at 64 bits, so it adds up the upper and the lower bits separately."""
 
 
-class Selection:
-    """The stored rows that may match a `query`. It raises anything if SQL cannot select them.
+def total(
+    table: MappedTable,
+    selected: Paths,
+    summand: Callable[[UnknownRow], Any],
+    run: Callable[[Statement], Result],
+) -> int | None:
+    """Return the sum of a summand over the stored rows, unless they must be read.
 
-    All of them are `equal` to some values in some columns.
+    It is 0 apart from the `selected` paths.
     """
-
-    def __init__(
-        self, translator: Translator, query: Query, run: Callable[[Statement], Result]
-    ) -> None:
-        self._table = translator.table
-        self._selects = partial(translator.selects, query)
-        self._run = run
-        paths = symbolic.paths(self._table, self._selects)
-        self._selected = [tests for tests, is_selected in paths if is_selected]
-        self.equal = equations(_scope(self._selected))
-
-    def rows(self) -> list[Row]:
-        """Return the rows."""
-        return self._table.dialect.rows(self._run(self._where(_scope(self._selected)).rows()))
-
-    def total(self, summand: Callable[[UnknownRow], Any]) -> int | None:
-        """Return the sum of a summand over the rows that match, unless they must be read."""
-        counts: list[tuple[Expression, int]] = []
-        sums: list[tuple[Expression, int]] = []
-        try:
-            paths = symbolic.paths(self._table, lambda row: self._selects(row) and summand(row))
-            adding = [tests for tests, value in paths if isinstance(value, Number) or value]
-            scope = _scope(adding or self._selected)
-            where = self._where(scope)
-            for tests, value in paths:
-                if not any(_excludes(one, test) for one in scope for test in tests):
-                    own = [test for test in tests if not _is_among(test, scope)]
-                    count, *others = self._aggregates(where, own, value)
-                    counts.append(count)
-                    sums += others
-        except (Failure, MemoryError, RecursionError):
-            raise
-        except Exception:  # the code may do anything with a stand-in
-            return None
-        if len(counts) + len(sums) > _MOST_AGGREGATES:
-            return None
-        aggregates, factors = zip(*counts, *sums, strict=True)
-        statement = where.totals([call("count", Term("*")), *aggregates])
-        [row] = self._table.dialect.rows(self._run(statement))
-        found = [Decimal(value or 0) for value in row]
-        if sum(found[1 : 1 + len(counts)]) != found[0]:
-            return None
-        return sum(int(value) * factor for value, factor in zip(found[1:], factors, strict=True))
-
-    def _where(self, scope: Sequence[Test]) -> Where:
-        where = Where(self._table)
-        where.conditions += [condition(self._table, where, test) for test in scope]
-        where.conditions += [] if self._selected else [NEVER]
-        return where
-
-    def _aggregates(
-        self, where: Where, tests: Sequence[Test], value: Number | int
-    ) -> Iterator[tuple[Expression, int]]:
-        """Yield the count of a path's rows and then its sums, each with its factor."""
-        dialect = self._table.dialect
-        terms, constant = (
-            (value.terms, value.constant) if isinstance(value, Number) else ((), value)
-        )
-        if any(column.field.kind not in _ADDED for column, _ in terms):
-            raise TypeError("SQL has no exact sum of times")
-        holds = [condition(self._table, where, test) for test in tests]
-        used = [column for test in tests for column in _columns(test) if isinstance(test, Bound)]
-        used += [column for column, _ in terms]
-        fits = [one for column in dict.fromkeys(used) for one in _fits(dialect, column)]
-        yield call("count", _if([*holds, *fits], Term("1"))), int(constant)
-        for column, factor in terms:
-            for part, weight in _parts(dialect, column):
-                yield call("sum", _if(holds, part)), factor * weight
+    counts: list[tuple[Expression, int]] = []
+    sums: list[tuple[Expression, int]] = []
+    try:
+        paths = symbolic.paths(table, summand)
+        adding = [tests for tests, value in paths if isinstance(value, Number) or value]
+        scope = scope_of(adding or selected, any_member=True)
+        where = Where(table)
+        where.conditions += [condition(table, where, test) for test in scope]
+        where.conditions += [] if selected else [NEVER]
+        for tests, value in paths:
+            if not any(_excludes(one, test) for one in scope for test in tests):
+                own = [test for test in tests if identity(test) not in map(identity, scope)]
+                count, *others = _aggregates(table, where, own, value)
+                counts.append(count)
+                sums += others
+    except (Failure, MemoryError, RecursionError):
+        raise
+    except Exception:  # the code may do anything with a stand-in
+        return None
+    if len(counts) + len(sums) > _MOST_AGGREGATES:
+        return None
+    aggregates, factors = zip(*counts, *sums, strict=True)
+    [row] = table.dialect.rows(run(where.totals([call("count", Term("*")), *aggregates])))
+    found = [Decimal(value or 0) for value in row]
+    if sum(found[1 : 1 + len(counts)]) != found[0]:
+        return None
+    return sum(int(value) * factor for value, factor in zip(found[1:], factors, strict=True))
 
 
-def _scope(paths: Sequence[Sequence[Test]]) -> list[Test]:
-    """Return tests that hold on all paths.
-
-    If one selects by a value, those are left out that would hide rows which do not fit the spec.
-    Without such a test, they are all that an index could serve.
-    """
-    first, *others = paths or [[]]
-    shared = [test for test in first if all(_is_among(test, other) for other in others)]
-    if any(map(_is_equation, shared)):
-        return [test for test in shared if _is_equation(test) or not _may_hide(test)]
-    return shared
-
-
-def _is_equation(test: Test) -> bool:
-    if isinstance(test, Bound):
-        return test.holds and test.sign == "="
-    return isinstance(test, Equals) and test.holds
-
-
-def _may_hide(test: Test) -> bool:
-    if isinstance(test, Is) and not isinstance(test.column.shape, BoolShape):
-        return True
-    return any(one.stored.is_nullable and not one.is_optional for one in _columns(test))
-
-
-def _columns(test: Test) -> list[Column]:
-    return [column for column, _ in test.terms] if isinstance(test, Bound) else [test.column]
-
-
-def _is_among(test: Test, tests: Sequence[Test]) -> bool:
-    return any(type(one) is type(test) and one == test for one in tests)
+def _aggregates(
+    table: MappedTable, where: Where, tests: Sequence[Test], value: Number | int
+) -> Iterator[tuple[Expression, int]]:
+    """Yield the count of a path's rows and then its sums, each with its factor."""
+    dialect = table.dialect
+    terms, constant = (value.terms, value.constant) if isinstance(value, Number) else ((), value)
+    if any(column.field.kind not in _ADDED for column, _ in terms):
+        raise TypeError("SQL has no exact sum of times")
+    holds = [condition(table, where, test) for test in tests]
+    used = [column for test in tests if isinstance(test, Bound) for column in columns_in(test)]
+    used += [column for column, _ in terms]
+    fits = [one for column in dict.fromkeys(used) for one in _fits(dialect, column)]
+    yield call("count", _if([*holds, *fits], Term("1"))), int(constant)
+    for column, factor in terms:
+        for part, weight in _parts(dialect, column):
+            yield call("sum", _if(holds, part)), factor * weight
 
 
 def _excludes(one: Test, other: Test) -> bool:

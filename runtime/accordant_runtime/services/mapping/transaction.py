@@ -6,10 +6,10 @@ that use it, and no others.
 
 from __future__ import annotations
 
-from collections import defaultdict
-from collections.abc import Iterable, Mapping, Sequence
+from collections import defaultdict, deque
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from contextlib import suppress
-from typing import Any
+from typing import Any, Final
 
 from accordant_runtime.services.lazy_variables import ABSENT
 from accordant_runtime.services.mapping import queries
@@ -26,6 +26,9 @@ from accordant_runtime.services.sql.transaction import (
     Transaction,
     Violation,
 )
+from accordant_runtime.types import Shape
+
+_KEPT_GROUPS: Final = 8
 
 
 class MappedTransaction(Transaction):
@@ -39,6 +42,8 @@ class MappedTransaction(Transaction):
         self._variables = variables
         self._rows: dict[MappedTable, dict[RowId, Row | None]] = defaultdict(dict)
         self._scans: dict[tuple[str, Keys], dict[Keys, Any]] = {}
+        self._groups: deque[tuple[MappedTable, Collection[RowId]]] = deque(maxlen=_KEPT_GROUPS)
+        self._missed: set[object] = set()
         self.numbers = Numbers(variables, self.row)
         self.opening: list[tuple[Statement, Result]] = []
 
@@ -48,11 +53,44 @@ class MappedTransaction(Transaction):
 
     def row(self, table: MappedTable, row_id: RowId) -> Row | None:
         """Return a row as it was when the transaction began. Raises `Violation`."""
+        self._guess(table, row_id)
         if row_id not in self._rows[table]:
             refuse_uuid(table, row_id)
             [result] = self._database.run([queries.lookup(table, row_id)])
             self._keep_found(table, row_id, result)
         return self._rows[table][row_id]
+
+    def load(self, table: MappedTable, row_ids: Iterable[RowId]) -> None:
+        """Read some rows at once. A key that raises `Violation` is left to `row`."""
+        self._look_up((table, row_id) for row_id in row_ids)
+
+    def see_group(self, table: MappedTable, row_ids: Collection[RowId]) -> None:
+        """Note rows that belong together: code that follows one's reference may follow all."""
+        self._groups.appendleft((table, row_ids))
+
+    def seen_with(self, value: object, shape: Shape | None = None) -> list[Any]:
+        """Return the values of a shape in a group that has some value."""
+        for table, row_ids in self._groups:
+            rows = [*filter(None, map(self._rows[table].get, row_ids))]
+            for column in (one for one in table.positions if one.shape == shape):
+                with suppress(Violation):
+                    if value in (near := {table.read(row, column) for row in rows}):
+                        return [*near - {None}]
+        return super().seen_with(value, shape)
+
+    def _guess(self, table: MappedTable, row_id: RowId) -> None:
+        """Before an unknown row is read, read those that a loop will look up next."""
+        if row_id not in self._rows[table]:
+            self.load(table, self._alike(table, [column.shape for column in table.key], row_id))
+
+    def _alike(self, table: object, shapes: Sequence[Shape], keys: Keys) -> list[Keys]:
+        """Return the keys that were seen with some. The first lookup in a table shows no loop."""
+        if table in self._missed:
+            for at, (shape, key) in enumerate(zip(shapes, keys, strict=False)):
+                if near := self.seen_with(key, shape):
+                    return [(*keys[:at], one, *keys[at + 1 :]) for one in near]
+        self._missed.add(table)
+        return []
 
     def keep(self, table: MappedTable, row: Row) -> RowId:
         """Remember a row that a query has returned, and return its key. Raises `Violation`."""
@@ -64,8 +102,8 @@ class MappedTransaction(Transaction):
         """Note that a call depends on any row of a variable, for the order of a trace."""
         self._sliced.add(Read(table, ()))
 
-    def selecting(self, table: MappedTable, equal: Mapping[Column, Any]) -> None:
-        """Announce a query, all of whose rows are `equal` to some values in some columns."""
+    def selecting(self, table: MappedTable, *equal: Mapping[Column, Any]) -> None:
+        """Announce queries. The rows of each are `equal` to some values in some columns."""
 
     def entry(self, table: Table, keys: Keys) -> Any:
         """Return the value of a row, or `ABSENT`."""
@@ -90,24 +128,39 @@ class MappedTransaction(Transaction):
                 for page in queries.pages(variable.table, variable.shares(prefix))
                 for row in page
             }
+            if prefix:
+                found = self._scans[variable.name, prefix]
+                self.see_group(variable.table, [*map(variable.row_id, found)])
         return self._scans[variable.name, prefix]
 
     def read(self, reads: Iterable[Read], first: Sequence[Statement] = ()) -> list[Result]:
         """Read ahead, in one round trip with `first`. Mapped variables are scanned on demand."""
         own = []
-        lookups: dict[tuple[MappedTable, RowId], Statement] = {}
+        mapped = []
         for read in reads:
             variable = self._variables.get(read.table.variable)
             if variable is None:
                 if read.along is None or read.along.variable not in self._variables:
                     own.append(read)
             elif len(read.keys) == len(variable.keys):
-                at = variable.table, variable.row_id(read.keys)
-                if at not in lookups and at[1] not in self._rows[variable.table]:
-                    with suppress(Violation):  # it counts only if the operation uses that key
-                        lookups[at] = queries.lookup(*at)
+                mapped.append((variable.table, variable.row_id(read.keys)))
+        results = self._look_up(mapped, own, first)
+        self.opening = self.opening or [*zip(first, results, strict=True)]
+        return results
+
+    def _look_up(
+        self,
+        rows: Iterable[tuple[MappedTable, RowId]],
+        own: Iterable[Read] = (),
+        first: Sequence[Statement] = (),
+    ) -> list[Result]:
+        lookups: dict[tuple[MappedTable, RowId], Statement] = {}
+        for table, row_id in dict.fromkeys(rows):
+            if row_id not in self._rows[table]:
+                with suppress(Violation):  # it counts only if the operation uses that key
+                    refuse_uuid(table, row_id)
+                    lookups[table, row_id] = queries.lookup(table, row_id)
         results = super().read(own, [*first, *lookups.values()])
-        self.opening = self.opening or [*zip(first, results, strict=False)]
         for (table, row_id), result in zip(lookups, results[len(first) :], strict=True):
             with suppress(Violation):
                 self._keep_found(table, row_id, result)

@@ -16,9 +16,10 @@ from typing import Any, Final, NamedTuple, Protocol, TypeAlias
 
 from accordant_runtime.services.engines.postgresql_session import identifier, literal
 from accordant_runtime.services.mapping.declared import Tables
-from accordant_runtime.services.mapping.dialect import Dialect
+from accordant_runtime.services.mapping.dialect import WRITING_BLOCK, Dialect, Reference
 from accordant_runtime.services.mapping.layout import MappedTable, RowId
 from accordant_runtime.services.mapping.library import Library
+from accordant_runtime.services.mapping.locking.deletions import Followed
 from accordant_runtime.services.sql.transaction import Failure, Result, Statement, Violation
 from accordant_runtime.services.sql_views.view_dialects import Dialect as Views
 
@@ -26,7 +27,7 @@ OMITTED: Final = dict.fromkeys(("setup", "changing", "give_way"), "")
 """The statements with which a node begins a transaction, or changes its settings."""
 
 _TOKEN: Final = re.compile(r"""('[^']*'|"[^"]*"|\$schema\b|\$literal\b|\$\d+|\?\d*)""")
-_WRITES: Final = ("INSERT", "UPDATE", "DELETE")
+_WRITES: Final = ("INSERT", "UPDATE", "DELETE", WRITING_BLOCK)
 
 
 Rows: TypeAlias = Sequence[Sequence[Any]]
@@ -78,6 +79,11 @@ class Lender(Protocol):
         that cannot tell uses `recount` after the commit.
         """
 
+    def deleting(
+        self, rows: Mapping[MappedTable, Collection[RowId]], models: Collection[Any]
+    ) -> Followed:
+        """See to what refers to rows before they are deleted, apart from the mapped `models`."""
+
     def has_written(self, rows: Mapping[MappedTable, Mapping[RowId, bool]]) -> None:
         """Note the rows that a call has written, each with whether it still exists."""
 
@@ -103,6 +109,10 @@ class Borrowed(ABC):
     def restrict(self, tables: Collection[MappedTable]) -> None:
         """Note in some tables what this connection must not write."""
         return
+
+    @abstractmethod
+    def check_now(self, reference: Reference) -> None:
+        """Raise `Violation` if the commit would fail because of a deferrable foreign key."""
 
     def hiding(self, tables: Sequence[str]) -> Statement:
         """Return the query for those of some tables, named in SQL, whose rows a policy may hide."""

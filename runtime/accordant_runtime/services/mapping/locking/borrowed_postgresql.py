@@ -12,10 +12,15 @@ from functools import lru_cache
 from typing import Any, Final
 
 from accordant_runtime.services.engines.postgresql import TEMPLATES
-from accordant_runtime.services.engines.postgresql_script import VERIFY, ForEach
-from accordant_runtime.services.engines.postgresql_session import Session, choose_schema, parse_path
+from accordant_runtime.services.engines.postgresql_script import VERIFY
+from accordant_runtime.services.engines.postgresql_session import (
+    Session,
+    choose_schema,
+    literal,
+    parse_path,
+)
 from accordant_runtime.services.mapping.declared import Tables
-from accordant_runtime.services.mapping.dialect import Dialect
+from accordant_runtime.services.mapping.dialect import WRITING_BLOCK, Dialect, Reference
 from accordant_runtime.services.mapping.library import Library
 from accordant_runtime.services.mapping.locking.advisory import HELD
 from accordant_runtime.services.mapping.locking.borrowed import (
@@ -96,8 +101,14 @@ class BorrowedPostgreSQL(Borrowed):
         schema = sessions.schema(self.run, self.path, own) or choose_schema(self.run, session, own)
         self.schema = schema
         self.follow(self)
-        self._dialect = PostgreSQL(self, sessions, library.adapters, locks=True)
+        self._dialect = PostgreSQL(self, sessions, library.adapters, locks=True, is_borrowed=True)
         return self._dialect
+
+    def check_now(self, reference: Reference) -> None:
+        """The block undoes itself, so the constraint stays deferred for the caller."""
+        body = f"""BEGIN SET CONSTRAINTS {reference.deferrable} IMMEDIATE; RAISE no_data_found;
+            EXCEPTION WHEN no_data_found THEN END"""
+        self.run([(f"{WRITING_BLOCK} {literal(body)}", ())])
 
     def hiding(self, tables: Sequence[str]) -> Statement:
         """Return the query for those of some tables whose rows a policy may hide."""
@@ -129,9 +140,6 @@ class BorrowedPostgreSQL(Borrowed):
             return []
         lists = tuple([at for at, one in enumerate(values) if isinstance(one, list)])
         pieces, order = _typed(text, self.schema or "", lists)
-        if values and isinstance(values[0], ForEach):
-            rows = (json.dumps(one, ensure_ascii=False) for one in json.loads(values[0]))
-            return [Command(pieces, [row] * len(order)) for row in rows]
         given = [array(one) if isinstance(one, list) else one for one in values]
         return [Command(pieces, [given[at] for at in order])]
 

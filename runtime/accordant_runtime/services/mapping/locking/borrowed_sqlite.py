@@ -9,7 +9,7 @@ from typing import Any, Final
 
 from accordant_runtime.services.engines.sqlite import TEMPLATES
 from accordant_runtime.services.mapping.declared import Tables
-from accordant_runtime.services.mapping.dialect import Dialect, quoted
+from accordant_runtime.services.mapping.dialect import Dialect, Reference, quoted
 from accordant_runtime.services.mapping.layout import MappedTable
 from accordant_runtime.services.mapping.library import Library
 from accordant_runtime.services.mapping.locking.borrowed import (
@@ -59,6 +59,12 @@ class BorrowedSQLite(Borrowed):
                     f"other rows may refer to a row of {table.stored.name}, and this connection "
                     "would leave them behind; let each connection run PRAGMA foreign_keys = ON"
                 )
+
+    def check_now(self, reference: Reference) -> None:
+        """SQLite can only check all rows of the table that refers."""
+        query = "SELECT 1 FROM pragma_foreign_key_check(?) WHERE lower(parent) = ? LIMIT 1"
+        if self.run([(query, [str(reference.deferrable), reference.target.name])])[0]:
+            raise Violation("a foreign key is broken")
 
     def _commands(self, text: str, values: Sequence[Any]) -> list[Command]:
         pieces, order = split(text, "?", "")

@@ -35,6 +35,7 @@ from accordant_runtime.services.mapping.locking.borrowed import (
     Lender,
 )
 from accordant_runtime.services.mapping.locking.borrowed_sqlite import BorrowedSQLite
+from accordant_runtime.services.mapping.locking.deletions import Followed, check_references
 from accordant_runtime.services.mapping.locking.plan import MOST_RESTARTS, Busy, Plan
 from accordant_runtime.services.mapping.locking.service import LockingTransactions
 from accordant_runtime.services.mapping.locking.transaction import LockingTransaction
@@ -173,6 +174,7 @@ class _Worker(LockingTransactions):
     _has_stored_start = False
     _committed: restores.Committed
     _total: int
+    _followed: Followed | None
 
     def __init__(
         self,
@@ -188,6 +190,7 @@ class _Worker(LockingTransactions):
         self.borrowed = database
         self._views = database.views
         self._instances = instances
+        self._models = [rows.model for one in places.values() for rows in one.variables.values()]
         self._written: dict[MappedTable, dict[RowId, bool]] = defaultdict(dict)
         super().__init__(declaration, tables, library, database, dialect, caller, neighbours)
 
@@ -201,6 +204,7 @@ class _Worker(LockingTransactions):
         if not (self._identity and self._is_fitted):
             self._restart()
         call = QueuedCall(cast(Any, Future()), operation, self.respelled(operation, arguments))
+        self._followed = None
         draft = self._attempt([call], again=False)
         [(_, outcome)], _ = draft.value
         if isinstance(outcome, Exception):
@@ -208,8 +212,19 @@ class _Worker(LockingTransactions):
         self._store(
             [*draft.statements, *self._counting(entered.lender)] if draft.statements else []
         )
+        if self._followed is not None:
+            check_references(self.borrowed.check_now, self._references, self._followed)
         entered.lender.has_written(self._written)
         return outcome
+
+    def _before_writes(self) -> None:
+        deleted = {
+            table: gone
+            for table, rows in self._written.items()
+            if (gone := [row_id for row_id, exists in rows.items() if not exists])
+        }
+        if deleted:
+            self._followed = self.borrowed.lender.deleting(deleted, self._models)
 
     def _counting(self, lender: Lender) -> list[Statement]:
         """Return what counts the caller's transaction, unless an earlier call has done that."""
@@ -265,7 +280,9 @@ class _Worker(LockingTransactions):
 
     def _prepare(self) -> None:
         super()._prepare()
-        self.borrowed.restrict({variable.table for variable in self._variables.values()})
+        tables = {variable.table for variable in self._variables.values()}
+        self.borrowed.restrict(tables)
+        self._references = self._dialect.references({table.stored.schema for table in tables})
 
     def _await_full_stop(self) -> None:
         """Calls leave no marks, so only `check_still_admitted` keeps a version from returning."""

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import sys
-from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Hashable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from functools import lru_cache
 from importlib import import_module
@@ -14,6 +14,8 @@ from accordant_runtime.services.mapping.declared import Tables
 from accordant_runtime.services.mapping.django_models import alias_of
 from accordant_runtime.services.mapping.layout import MappedTable, RowId
 from accordant_runtime.services.mapping.locking.borrowed import Command, Rows
+from accordant_runtime.services.mapping.locking.deletions import Followed
+from accordant_runtime.services.mapping.locking.django_deletions import cascade
 from accordant_runtime.services.mapping.models import Misfit
 from accordant_runtime.services.sql.transaction import Failure
 
@@ -95,6 +97,12 @@ class DjangoLender:
         if not any(block._from_testcase for block in connection.atomic_blocks):
             connection.on_commit(hook)
         return True
+
+    def deleting(
+        self, rows: Mapping[MappedTable, Collection[RowId]], models: Collection[Any]
+    ) -> Followed:
+        """Follow `on_delete` for rows that are about to be deleted."""
+        return cascade(self.database, rows, models)
 
     def has_written(self, rows: Mapping[MappedTable, Mapping[RowId, bool]]) -> None:
         """Do nothing, since Django keeps no objects."""

@@ -74,8 +74,7 @@ class LockingTransactions(MappedTransactions):
             if scan.keys and (variable := self._variables.get(scan.variable)):
                 yield variable.table, next(columns_of(variable.keys[0]))
         for translator in self._translators.values():
-            if (column := translator.selected_by) is not None:
-                yield translator.table, column
+            yield from translator.selected_by
 
     def _prepare(self) -> None:
         super()._prepare()

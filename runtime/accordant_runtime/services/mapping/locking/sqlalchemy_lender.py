@@ -16,6 +16,7 @@ from weakref import WeakKeyDictionary
 from accordant_runtime.services.mapping.declared import Tables
 from accordant_runtime.services.mapping.layout import MappedTable, RowId
 from accordant_runtime.services.mapping.locking.borrowed import Command, Rows
+from accordant_runtime.services.mapping.locking.deletions import Followed
 from accordant_runtime.services.mapping.locking.sqlalchemy_commits import Outcome, outcome_of
 from accordant_runtime.services.mapping.models import Misfit
 from accordant_runtime.services.mapping.sqlalchemy_tables import mappers_of, table_of
@@ -138,6 +139,12 @@ class SQLAlchemyLender:
         """Have a sum noted if the transaction commits, unless a part of it is rolled back first."""
         hook = partial(note, total)
         return self._outcome.hooks.setdefault(key, hook) is hook
+
+    def deleting(
+        self, rows: Mapping[MappedTable, Collection[RowId]], models: Collection[Any]
+    ) -> Followed:
+        """Leave all to the database's foreign keys, as a `delete` of SQLAlchemy Core does."""
+        return Followed({table.stored.own_name.lower() for table in rows})
 
     def has_written(self, rows: Mapping[MappedTable, Mapping[RowId, bool]]) -> None:
         """Expire the session's objects for those rows, and its relationships to their tables."""

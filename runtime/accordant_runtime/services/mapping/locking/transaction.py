@@ -94,6 +94,7 @@ class LockingTransaction(MappedTransaction):
 
     def row(self, table: MappedTable, row_id: RowId) -> Row | None:
         """Return a row, which no other call can then change or create. Raises `Violation`."""
+        self._guess(table, row_id)
         self._need_rows(table, [row_id])
         return self._rows[table][row_id]
 
@@ -131,9 +132,9 @@ class LockingTransaction(MappedTransaction):
         self.lock([self._own_lock(one.table, one.keys) for one in own])
         return super().read(own, first)
 
-    def _likely(self, *_: object) -> list[Keys]:
-        """A guess would lock rows in vain."""
-        return []
+    def _likely(self, table: Table, keys: Keys, *_: object) -> list[Keys]:
+        """Any further guess would lock rows in vain."""
+        return self._alike(table, table.keys, keys)
 
     def writing(
         self,

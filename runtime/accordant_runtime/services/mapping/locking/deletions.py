@@ -1,0 +1,48 @@
+"""Refuses a call that deletes a row to which others still refer.
+
+The database does so itself, unless the foreign key is deferred, as Django's are. The caller's whole
+transaction would then fail at its commit.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Sequence
+from typing import NamedTuple
+
+from accordant_runtime.services.mapping.dialect import Reference
+from accordant_runtime.services.sql.transaction import Violation
+
+
+class Followed(NamedTuple):
+    """Rows of some `tables` are deleted. The library sees to the foreign keys in some `columns`.
+
+    Each of those comes after the name of its table, and all names are in lower case. After the
+    writes, `check` raises `Violation` if one of those keys is broken.
+    """
+
+    tables: Collection[str]
+    columns: Collection[tuple[str, str]] = ()
+    check: Callable[[], None] = lambda: None
+
+
+def check_references(
+    check_now: Callable[[Reference], None], references: Sequence[Reference], followed: Followed
+) -> None:
+    """Raise `Violation` if the writes have broken one of some foreign keys."""
+    followed.check()
+    tables = [*followed.tables]
+    for table in tables:
+        for one in (one for one in references if one.target.name.lower() == table):
+            name = one.table.name.lower()
+            if one.deletes and name not in tables:
+                tables.append(name)
+            is_followed = (name, one.columns[0].lower()) in followed.columns
+            if one.deferrable and not (one.deletes or one.resets or is_followed):
+                try:
+                    check_now(one)
+                except Violation as error:
+                    raise Violation(
+                        f"a row of {one.table} refers to a missing one of {one.target}; delete or "
+                        "change it before the call",
+                        error.detail,
+                    ) from None
