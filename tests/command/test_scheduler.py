@@ -1,18 +1,20 @@
 """The search for a bug keeps its share of the work, whatever the proof is doing."""
 
 import math
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 import accordant
 import pytest
 from accordant.deadline import meter, spend
+from accordant.modelcheck.background import Beside, Question
+from accordant.modelcheck.shallow import first_look
 from accordant.options.stages import Stage
 from accordant.pipeline.proof.stages import selection
 from accordant.pipeline.proof.stages.budget import Budget
 from accordant.pipeline.proof.stages.of_spec import ENGINES, first_state
 from accordant.pipeline.proof.stages.scheduler import Engine, ProofState, run
 from accordant.prove.effort import quick_round
-from accordant.prove.observer import NOBODY
+from accordant.prove.observer import NOBODY, Observer
 from accordant.prove.options import VerifyOptions
 
 from tests.compiling import compile_text
@@ -100,6 +102,31 @@ def test_a_bug_is_found_while_the_solver_is_busy():
     verdicts = next(engine for engine in ENGINES if engine.stage is Stage.VERDICTS)
     run([Engine(Stage.WRITTEN, working(10**9)), verdicts], state)
     assert state.report.status == "refuted"
+
+
+def test_a_verdict_that_was_passed_on_is_not_given_again():
+    """Without inference none is held back, and a short time limit can cut the first look short."""
+    told = []
+
+    def tell(result):
+        told.append(result.property.name)
+        spend(100)
+
+    state = first_state(compile_text(WRONG), VerifyOptions(), Observer(verdict=tell))
+    verdicts = next(engine for engine in ENGINES if engine.stage is Stage.VERDICTS)
+    run([Engine(Stage.VERDICTS, verdicts.run, reports=True)], state)
+    assert (told, state.report.status) == (["caused"], "refuted")
+
+
+def test_an_answer_that_comes_while_the_search_gets_a_new_question_ends_it():
+    question = Question(compile_text(WRONG).model, ("caused",), math.inf)
+    (answer,) = first_look(question.model, question.names).items()
+    with Beside(question) as search:
+        search.close()
+        search._running.callback(search._keep, answer)  # as the reader of a process that is ended
+        search.ask(replace(question, seed=1))
+        assert search.has_found
+        assert search.has_ended
 
 
 @pytest.mark.parametrize(

@@ -108,8 +108,8 @@ class Beside:
             return
         self.question = question
         if question.names and (self._process is not None or self._ended):
-            self.close()
-            self._turns, self._ended = None, False
+            self.close()  # a violation may still arrive, which another seed need not find
+            self._turns, self._ended = None, self.has_found
 
     # --- what it knows ------------------------------------------------------------------------
 

@@ -64,6 +64,11 @@ class Verdicts:
         else:
             self._pass_on(result)
 
+    @property
+    def are_final(self) -> bool:
+        """Whether a verdict on a claim has been passed on, so that its stage cannot begin again."""
+        return any(not isinstance(one, FactResult) for one in self._reported.values())
+
     def finish(self, report: Report) -> None:
         """Pass on the verdicts of the final report that were held back."""
         for result in report.results if self._waits else ():
@@ -170,8 +175,8 @@ class SpecState(ProofState):
 
     @property
     def shares_work(self) -> bool:
-        """Not at first with `build`, since most specs that are built are right."""
-        return self.options.search or self.report is not None
+        """Not at first with `build`, as most specs that are built are right; nor amid verdicts."""
+        return self.report is not None or (self.options.search and not self.verdicts.are_final)
 
     @property
     def question(self) -> Question:
