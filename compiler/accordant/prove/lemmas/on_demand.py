@@ -173,7 +173,9 @@ class OnDemand(Fixpoint[str, Goal]):
             nonlocal is_stopped, start
             needed = {*claims}
             due, goals = self._due(dict.fromkeys(claims))
-            if (due is not Pass.LIGHT or self.failed) and self._drops_sampled(roots, sample):
+            is_guessing = any(goal.obligation.name in self._further for goal in goals)
+            is_doubtful = due is not Pass.LIGHT or bool(self.failed) or is_guessing
+            if is_doubtful and self._drops_sampled(roots, sample):
                 return
             needed.update(self._needed_for(roots))
             for goal in goals:
@@ -322,8 +324,11 @@ class OnDemand(Fixpoint[str, Goal]):
             self.dropped |= self._further.difference(self._needed_for(roots))
 
     def _drops_sampled(self, roots: Sequence[str], sample: Sample) -> bool:
-        """In a hurried run, drop the assumed candidates that a sample refutes; say if any is."""
-        if not self._policy.is_hurried:
+        """Drop the assumed candidates that a sample refutes, and return whether there are any.
+
+        That pays only in a hurried run, or for the further candidates, of which many are false.
+        """
+        if not (self._policy.is_hurried or self._further):
             return False
         assumed = (name for name in self._needed_for(roots) if name in self._candidates)
         # A restatement has to fail at a step, which tells whose fault that is.

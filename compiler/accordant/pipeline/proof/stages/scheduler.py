@@ -16,7 +16,7 @@ from contextlib import contextmanager, nullcontext
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Final, Generic, TypeVar
 
-from accordant.deadline import meter, time_left, uncounted
+from accordant.deadline import Deadline, meter, time_left, uncounted
 from accordant.heuristics import heuristic
 from accordant.options.stages import Stage
 from accordant.pipeline.proof.stages.budget import Budget
@@ -36,6 +36,9 @@ _LEAST_TURN: Final = 0.1
 
 _PROMISING: Final = 50.0
 """The weight of any engine while nothing suggests a bug."""
+
+_SPARED: Final = 0.3
+"""In the last such share of the time limit, the search waits for the first report on the claims."""
 
 _WAITING: Final = 1 / 3
 """The share of the time that is left for which an engine waits for its start."""
@@ -65,6 +68,11 @@ class ProofState:
     @property
     def shares_work(self) -> bool:
         """Whether the search runs beside the present engine, and not only before its start."""
+        return True
+
+    @property
+    def has_report(self) -> bool:
+        """Whether there is a report with failing steps, should the time limit end the proof."""
         return True
 
     def exchange(self) -> None:
@@ -130,6 +138,7 @@ class _Share:
     def __init__(self, state: ProofState) -> None:
         self._state = state
         self._due = _LEAST_TURN
+        self._spared = Deadline((1 - _SPARED) * min(state.options.timeout, time_left()))
 
     def wait_for(self, work: float) -> None:
         """Let the search continue until it has had so much work in all."""
@@ -157,7 +166,8 @@ class _Share:
             if search is None or not search.is_wanted or not state.shares_work:
                 return
             self._due += work / (weight if state.looks_wrong else _PROMISING)
-            if search.has_found or self._due - search.work >= _LEAST_TURN:
+            may_wait = self._spared.remaining <= 0 and not state.has_report
+            if search.has_found or (self._due - search.work >= _LEAST_TURN and not may_wait):
                 with uncounted(), timed(Stage.SEARCH):
                     search.catch_up(self._due)
             if search.has_found:

@@ -121,9 +121,12 @@ def select(
             more += supporting(flow, limit, offers.candidates_named(selection.dropped))
             more += further(flow, limit, of_loops(one))
         if not {*found}.issuperset(more):
-            first = offers
+            first, ended = offers, selection
             offers = selector.offers_of([*found, *more], earlier)
             selection = selector.select(offers, {*offers.order} - {*first.order})
+            if ended.has_ended and not selection.has_ended and deadline.remaining <= 0:
+                # No step could be shown that satisfies hundreds of unsettled guesses.
+                return replace(selector.result(first, ended), cut_short=True)
     chosen = selector.result(offers, selection)
     with suppress(OutOfTime):
         return replace(chosen, lasting=lasting_outlines(flow)) if selection.failed else chosen
@@ -156,7 +159,7 @@ class _Selector:
         self._last: OnDemand | None = None
         self.false: Set[str] = frozenset()
         self._sample: Sample = lambda names: frozenset()
-        self._needed: set[str] = set()
+        self._needed: dict[OnDemand, set[str]] = {}
         self._examine: Examine = lambda obligation, assumed: None
 
     def offers_of(self, found: Sequence[Candidate], earlier: Sequence[Declaration]) -> _Offers:
@@ -174,7 +177,7 @@ class _Selector:
         """Select with opaque payloads if that suffices, and otherwise in the spec's own model."""
         if (abstract := self._abstraction(offers)) is not None:
             selection = self._selection(abstract, offers, frozenset())
-            self._needed = self._run(selection, self._roots)
+            self._needed[selection] = self._run(selection, self._roots)
             if selection.is_complete:
                 return selection
         model = offers.spec.model
@@ -198,7 +201,7 @@ class _Selector:
             selection.resume(self._last)
         self._last = selection
         self._examine = examine
-        self._needed = self._run(selection, self._roots)
+        self._needed[selection] = self._run(selection, self._roots)
         return selection
 
     def _run(self, selection: OnDemand, roots: Sequence[str]) -> set[str]:
@@ -261,7 +264,7 @@ class _Selector:
     def result(self, offers: _Offers, selection: OnDemand) -> Selected:
         """Return the spec with the lemmas that the last selection needs."""
         own = self._one.model
-        needed = self._needed
+        needed = self._needed[selection]
         self._options.policy.leave_open(selection.open_labels(self._roots))
         broken = _broken_outlines(own, selection, offers)
         if broken:  # so that only those of their obligations are reported which no lemma proves

@@ -179,6 +179,11 @@ class SpecState(ProofState):
         return self.report is not None or (self.options.search and not self.verdicts.are_final)
 
     @property
+    def has_report(self) -> bool:
+        """See `ProofState`."""
+        return self.report is not None
+
+    @property
     def question(self) -> Question:
         """What the search is asked now. The sizes of failing steps are its hints."""
         model, options, report = self.one.model, self.options, self.report
