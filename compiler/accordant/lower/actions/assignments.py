@@ -178,7 +178,8 @@ def _overwrite(
                         effect.span,
                         "test the option without a pattern and read its fields, as in "
                         "`if m[k] is some: x[k] := m[k].f`; or assign an option instead, or use "
-                        "the name in the key",
+                        "the name in the key. For `.next`, handle one element per step, or count "
+                        "with an `int`",
                     ),
                 )
             )
