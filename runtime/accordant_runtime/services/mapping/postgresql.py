@@ -173,12 +173,16 @@ _REFERENCES: Final = """
 _FINGERPRINT: Final = """
     SELECT concat_ws(' ', id::oid, row_security_active(id),
         (SELECT sum(objid::int8) FROM pg_catalog.pg_depend
-            WHERE refclassid = 'pg_catalog.pg_class'::regclass AND refobjid = id),
-        ARRAY(SELECT concat(t.xmin, '/', (SELECT xmin FROM pg_catalog.pg_proc WHERE oid = tgfoid))
-            FROM pg_catalog.pg_trigger AS t WHERE tgrelid = id ORDER BY tgname),
+            WHERE refclassid = 'pg_catalog.pg_class'::regclass AND refobjid = id),{}
         (SELECT xmin FROM pg_catalog.pg_class WHERE oid = id))
     FROM unnest($1::text[]) AS name, to_regclass(name) AS id"""
 """Each index, constraint, trigger, rule and child of a table has a row in `pg_depend`."""
+_TRIGGER_VERSIONS: Final = """
+        ARRAY(SELECT concat(t.xmin, '/', (SELECT xmin FROM pg_catalog.pg_proc WHERE oid = tgfoid))
+            FROM pg_catalog.pg_trigger AS t WHERE tgrelid = id ORDER BY tgname),"""
+"""This is slow to plan, so only tables with a user's trigger get it."""
+_HAS_TRIGGERS: Final = """SELECT 1 FROM unnest($1::text[]) AS name
+    JOIN pg_catalog.pg_trigger ON tgrelid = to_regclass(name) WHERE NOT tgisinternal"""
 
 _BITS: Final = {"int2": 16, "int4": 32, "int8": 64}
 _EXACT: Final = (
@@ -373,7 +377,9 @@ class PostgreSQL:
 
     def fingerprint(self, tables: Collection[TableName]) -> Statement:
         """Return the query for the versions of some tables, and of what is defined on them."""
-        return _FINGERPRINT, [sorted(_qualified(str(schema), name) for schema, name in tables)]
+        names = [sorted(_qualified(str(schema), name) for schema, name in tables)]
+        [has_triggers] = self.run([(_HAS_TRIGGERS, names)])
+        return _FINGERPRINT.format(_TRIGGER_VERSIONS if has_triggers else ""), names
 
     def time_zone(self) -> str:
         """Return the zone of the session."""

@@ -83,14 +83,19 @@ class DjangoLender:
     def after_commit(
         self, key: object, note: Callable[[int], None], total: int, recount: Callable[[], int]
     ) -> bool:
-        """Have a sum noted after a commit. Django misses savepoints that are set by hand."""
+        """Have a sum noted after a commit. Django misses savepoints that are set by hand.
+
+        There can be none if the call is the whole transaction.
+        """
         connection = self._connection
         if any(getattr(hook[1], "key", None) is key for hook in connection.run_on_commit):
             return False
 
+        is_whole = len(connection.atomic_blocks) == 1 and connection.commit_on_exit
+
         def hook() -> None:
             with suppress(Failure):  # the commit has succeeded all the same
-                note(recount())
+                note(total if is_whole else recount())
 
         vars(hook)["key"] = key
         # A test may count the hooks, or run them without a commit.
