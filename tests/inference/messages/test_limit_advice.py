@@ -2,6 +2,7 @@
 
 import pytest
 from accordant.describe.proofs.failure import failure_of
+from accordant.describe.proofs.infer import explained
 from accordant.describe.spellings.advice import obstacles, spelling_advice
 from accordant.inference.find import Found
 from accordant.pipeline.proof import unfinished
@@ -123,7 +124,7 @@ def test_a_report_names_no_line_of_a_proved_claim(has_time, monkeypatch):
     lemma = Declaration("helper", "invariant helper:\n    true\n")
     found = Found((lemma,), False, "time ran out", out_of_time=True)
     report = unfinished.with_some_proved(one, found, report, options, Observer())
-    advice = failure_of(report, "a.accord").advice
+    advice = failure_of(explained(one, report), "a.accord").advice
     assert f"In line {line_of(PARTLY_PROVED, 'safety in_order')}, " in advice
 
 
