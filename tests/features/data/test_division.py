@@ -129,8 +129,9 @@ service Db:
 role N:
     async on request Ask(): await Db.large()
 """
-    assert "INDEXES" not in code_of(text)
-    assert "INDEXES" in code_of(text.replace("100 // n", "n // 100"))
+    assert '"indexes": []' in (code := code_of(text))
+    assert "100 //" not in code.partition("_INDEXES")[2]  # nor has the query for its rows
+    assert '"indexes": [\n' in code_of(text.replace("100 // n", "n // 100"))
 
 
 def test_an_initial_value_has_no_variable_divisor():
