@@ -222,6 +222,23 @@ def other_writes(shop, store):
         loaded.taken = taken
         loaded.save()
         assert seats.get().taken is taken
+    first, second = seats.get(), seats.get()
+    second.taken = True
+    second.save()
+    first.taken = False  # as it has loaded it
+    first.save()
+    assert not seats.get().taken
+    stale = seats.get()
+    assert store.book("v", "a", "ann")
+    modelform_factory(shop.Seat, fields=["taken", "label"])({"label": "x"}, instance=stale).save()
+    stale.full_clean()
+    stale.save()
+    assert seats.get().taken
+    mapping(shop)
+    stale.taken = False
+    with refused():
+        stale.save()
+    mapping(shop, taken={"others_may": ["delete"]})
     seats.all().delete()
     mapping(shop)
 

@@ -1,8 +1,9 @@
 """The write guard for Django, which has no signal that could change or stop every statement.
 
 `save` writes all columns. It leaves out the mapped ones here, and raises if the application has
-changed one of them: if its value is neither the one that the object has loaded, nor the stored one.
-If other code may write a column, it is still left out unless it was changed.
+changed one of them to another value than the stored one. If other code may write a column, it is
+still left out unless it was changed. An assignment counts as a change even with the loaded value,
+since another object may have written the row.
 Any other statement raises if it would set a mapped column of a row, or delete a row.
 
 The historical models of migrations are not guarded.
@@ -11,6 +12,7 @@ The historical models of migrations are not guarded.
 from __future__ import annotations
 
 import json
+import sys
 from collections.abc import Callable, Collection, Iterable
 from copy import deepcopy
 from datetime import date, time, timedelta
@@ -33,6 +35,7 @@ _guards: Final[dict[str, dict[tuple[str, str], Guard]]] = {}
 """By the name of the table, and then by service and variable."""
 _mapped: Final[dict[type, list[Any]]] = {}
 """The guarded fields of each model that has been used."""
+_tracked: Final[set[type]] = set()
 
 
 def column_names(model: Any, given: Collection[object]) -> list[str]:
@@ -47,6 +50,8 @@ def column_names(model: Any, given: Collection[object]) -> list[str]:
 
 def add(model: Any, guard: Guard) -> None:
     """Guard a model's table."""
+    if model._meta.concrete_model not in _tracked:
+        _track_assignments(model._meta.concrete_model)
     _guards.setdefault(model._meta.db_table, {})[guard.service, guard.variable] = guard
     _mapped.clear()
 
@@ -113,6 +118,28 @@ def _around(owner: Any, name: str) -> Callable[[Callable[..., Any]], None]:
         setattr(owner, name, method if original is bound else classmethod(method))
 
     return replace
+
+
+def _track_assignments(model: Any) -> None:
+    """Have a model's objects forget the loaded value of a field that the application assigns.
+
+    Django assigns loaded values again, as in validation, forms and the lookup of related objects.
+    """
+    assign = model.__setattr__
+    fields = [one for one in model._meta.concrete_fields if not one.primary_key]
+    attributes = {name: one.attname for one in fields for name in (one.name, one.attname)}
+
+    def tracked(instance: Any, name: str, value: object) -> None:
+        assign(instance, name, value)
+        loaded = getattr(vars(instance).get("_state"), "accordant_loaded", {})
+        if (attribute := attributes.get(name)) in loaded:
+            caller = sys._getframe(1).f_globals.get("__name__", "")
+            if not caller.startswith("django."):
+                kept = {n: one for n, one in loaded.items() if n != attribute}
+                instance._state.accordant_loaded = kept  # copies of the object share the old one
+
+    model.__setattr__ = tracked
+    _tracked.add(model)
 
 
 @_around(_models.Model, "from_db")
