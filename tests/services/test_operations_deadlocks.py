@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 from concurrent.futures import ThreadPoolExecutor, wait
 from itertools import count
 
@@ -33,6 +34,7 @@ service Store:
     slots: map Id to option Slot
     booked: set Id
     trials: map TrialId to option Trial
+    stamps: set int
 
     public operation make_default(id: Id):
         if id not in addresses: return
@@ -71,6 +73,10 @@ service Store:
 
     public operation number(study: Study): int = size({t in trials where trials[t].study = study})
 
+    public operation stamp(): int:
+        stamps += now
+        return now
+
     public operation move(id: TrialId, study: Study):
         if id in trials: trials[id].study := study
 """
@@ -88,6 +94,7 @@ ADDRESS = table("address", customer=sa.Integer, is_default=sa.Boolean, rank=sa.I
 SLOT = table("slot", room=sa.Integer, start=sa.Integer, stop=sa.Integer)
 BOOKING = table("booking", sa.Column("slot", sa.Integer, unique=True, nullable=False))
 STUDY = table("study")
+STAMP = table("stamp", sa.Column("at", sa.BigInteger, unique=True, nullable=False))
 TRIAL = table(
     "trial", sa.Column("study", sa.ForeignKey("study.id")), number=sa.Integer, started=sa.BigInteger
 )
@@ -95,6 +102,7 @@ TRIAL = table(
 
 def mapping(guarded_by=None):
     return unchecked(
+        stamps=Rows(STAMP, key="at"),
         addresses=Rows(ADDRESS),
         slots=Rows(SLOT),
         booked=Rows(BOOKING, key="slot"),
@@ -154,6 +162,17 @@ def test_calls_that_lock_the_clock_a_new_key_and_a_group(engine):
     tables = mapping()
     together(engine, lambda connection, _: store(connection, tables).create(1), range(40))
     assert rows(engine, NUMBERS) == [(number,) for number in range(40)]
+
+    # A call also ends if its new key changes with the clock.
+    statements = count()
+
+    def delay(*_):
+        time.sleep(0.001)  # as a network does, so that no two readings are equal
+        assert next(statements) != 400
+
+    sa.event.listen(engine, "before_cursor_execute", delay)
+    now = store(engine, tables).stamp()
+    assert rows(engine, "SELECT at FROM stamp") == [(now,)]
 
 
 # --- beside code that locks by hand ---

@@ -44,6 +44,10 @@ def deletions(url, file):
     invoice = model("Invoice", card=key(card, models.PROTECT))
     vote = model("Vote", comment=key(comment, models.DO_NOTHING))
     sql(url, "CREATE TABLE old (card int REFERENCES mapped_card DEFERRABLE INITIALLY DEFERRED)")
+    topic = model("Topic", card=key(card))
+    cascade = "int REFERENCES {} ON DELETE CASCADE".format
+    sql(url, f"CREATE TABLE reply (id integer PRIMARY KEY, topic {cascade('mapped_topic')})")
+    sql(url, f"ALTER TABLE mapped_pin ADD reply {cascade('reply')}")
     store = store_on(cards=Rows(card), pins=Rows(pin, key="card"))
     signalled = []
     post_delete.connect(lambda instance, **_: signalled.append(instance.card_id), comment, False)
@@ -68,7 +72,14 @@ def deletions(url, file):
         None,
         {gone.pk, None},
     )
+
+    def pin_another_card_by_a_reply(one):
+        other = card.objects.create().pk
+        sql(url, f"INSERT INTO reply VALUES (1, {topic.objects.create(card=one).pk})")
+        sql(url, f"INSERT INTO mapped_pin (card_id, reply) VALUES ({other}, 1)")
+
     obstacles = {
+        r"mapped table \S*mapped_pin": pin_another_card_by_a_reply,
         "`on_delete` keeps": lambda one: invoice.objects.create(card=one),
         "a row of Pin": lambda one: pin.objects.create(card=one),
         "mapped_vote": lambda one: vote.objects.create(comment=one.comment_set.get()),

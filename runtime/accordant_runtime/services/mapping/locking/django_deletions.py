@@ -53,7 +53,8 @@ def cascade(
             collector.collect(objects, keep_parents=True)
         for objects in own:
             collector.data[type(objects[0])] -= {*objects}
-        for model in (one for one, objects in collector.data.items() if objects):
+        related = [model for model, objects in collector.data.items() if objects]
+        for model in related:
             if _table(model) in collector.mapped:
                 raise Violation(f"Django would also delete a mapped row of {model.__name__}")
         if own:
@@ -70,7 +71,7 @@ def cascade(
             )
 
     tables = {*map(_table, collector.data), *(one.stored.own_name.lower() for one in deleted)}
-    return Followed(tables, collector.followed, check)
+    return Followed(tables, collector.followed, check, {*map(_table, related)}, collector.mapped)
 
 
 def _objects(alias: object, table: MappedTable, keys: Collection[RowId]) -> list[Any]:

@@ -16,7 +16,8 @@ A call ends. Each restart adds the busy lock to the plan, and no later attempt c
 busy. While the rows stay the same, an operation needs the same finitely many locks. But other calls
 may keep changing what it needs. So after `RESTARTS` restarts the plan is the whole service: that
 waits for all other calls and keeps new ones out, so none of them has a lock any more. The call then
-waits for any row that other code has locked, and does not restart for that either.
+waits for any row that other code has locked, and does not restart for that either. A call whose
+locks change with `now` ends in the same way (service.py).
 """
 
 from __future__ import annotations

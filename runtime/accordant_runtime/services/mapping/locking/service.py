@@ -24,7 +24,13 @@ from accordant_runtime.services.mapping.layout import MappedTable, columns_of
 from accordant_runtime.services.mapping.locking.advisory import AdvisoryLocks
 from accordant_runtime.services.mapping.locking.habits import Habits
 from accordant_runtime.services.mapping.locking.locks import Scopes, with_locked_values
-from accordant_runtime.services.mapping.locking.plan import MOST_RESTARTS, Busy, Need, Plan
+from accordant_runtime.services.mapping.locking.plan import (
+    MOST_RESTARTS,
+    RESTARTS,
+    Busy,
+    Need,
+    Plan,
+)
 from accordant_runtime.services.mapping.locking.row_locks import RowLocks
 from accordant_runtime.services.mapping.locking.transaction import LockingTransaction
 from accordant_runtime.services.sql.database import Answers, Begun, Effects, QueuedCall, SeenDraft
@@ -38,6 +44,8 @@ from accordant_runtime.services.sql.transaction import (
 from accordant_runtime.services.stored_identity import LOCKING_FORMAT, Identity
 
 _IMPATIENT: Final = "SET LOCAL lock_timeout = '20ms'"
+_READINGS: Final = 8
+"""An attempt reads the clock so many times at most."""
 
 
 def offered(declaration: Declaration) -> Sequence[str]:
@@ -160,8 +168,12 @@ class LockingTransactions(MappedTransactions):
     def _at_one_time(
         self, begun: Begun, rows: LockingTransaction, calls: Sequence[QueuedCall]
     ) -> Effects:
-        """A call must take effect at its `now`, so it runs again until it needs no further lock."""
-        while True:
+        """A call must take effect at its `now`, so it runs again until it needs no further lock.
+
+        With `now` in a key or a locked value, each run may need another. The call then has the
+        whole service, so no other call can take effect between its `now` and its locks.
+        """
+        for _ in range(_READINGS):
             steps = rows.steps
             [found] = self._database.run([self._sql("rows", "", ["identity", "clock"])])
             own = {name: value for name, value, _ in found}
@@ -170,6 +182,10 @@ class LockingTransactions(MappedTransactions):
             )
             if rows.steps == steps:
                 return effects
+        if not self._plan.is_whole_service:
+            self._plan.restarts = RESTARTS
+            raise Busy
+        return effects
 
     def _run(
         self,
