@@ -227,8 +227,7 @@ def test_an_undecided_obligation(reason, option):
         for r in report.obligations
     )
     text = text_report(replace(report, obligations=results), "spec.accord")
-    assert "one_owner: Applicant.on_granted" in text
-    assert f"  {reason}:" in text
+    assert f"one_owner in Applicant.on_granted ({reason})" in " ".join(text.split())
     assert option in command_in(text)
     assert run(*command_in(text), *QUICK, "--no-infer").code == 1
 

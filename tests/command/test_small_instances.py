@@ -55,11 +55,11 @@ def test_without_a_useful_instance_the_command_searches(tmp_path, monkeypatch, q
     options = {"quick": True} if quick else {"infer": False}
     result = verify(tmp_path, CLAIM + TRUE, skip=LEMMAS, search=0.2, **options)
     failure = result.data["failure"]
-    assert re.search("`invariant NAME: .*No instance of a useful size was", failure["advice"])
+    assert re.search("write an `invariant`.*No instance of a useful size was", failure["advice"])
     assert failure["command"] == f"accordant {command} {tmp_path / 'spec.accord'}"
 
 
 def test_with_a_useful_instance_the_advice_is_an_invariant(tmp_path):
     result = verify(tmp_path, CLAIM + TRUE, skip=LEMMAS, search=1, infer=False)
-    assert "`invariant NAME: " in result.data["failure"]["advice"]
+    assert "write an `invariant`" in result.data["failure"]["advice"]
     assert "No instance" not in result.data["failure"]["advice"]

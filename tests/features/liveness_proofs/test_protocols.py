@@ -88,15 +88,14 @@ def test_a_certificate_of_version_1_gets_new_hints_where_its_own_do_not_fit(tmp_
 
 @pytest.mark.ci
 def test_a_failed_proof_leaves_the_finite_verdict_and_shows_a_state(tmp_path):
-    text = COMMIT.replace("        inductive p.status[t] = Prepared implies t in p.in_doubt\n", "")
+    text = COMMIT.replace("        never pending DoCommit(t) to p or pending DoAbort(t) to p\n", "")
     result = accordant.verify(written(tmp_path, text), size="Participant=1", jobs=1)
     assert (result.exit_code, result.claim("ended").status) == (3, "holds")
     assert "the proof of ended fails" in result.text
     assert "<error" in result.junit()
     (proof,) = (one["proof"] for one in result.data["eventualities"] if one["name"] == "ended")
     assert proof["failure"].startswith("`never` in line")
-    assert "pending Do" in proof["counterexample"]
-    assert "ignored" in proof["counterexample"]
+    assert "pending Inquire" in proof["counterexample"]
 
 
 MUTANTS = {

@@ -73,7 +73,7 @@ def test_the_advice_is_reported_only_when_inference_has_failed():
         one, Found((), False, "time ran out", out_of_time=True), report, options, lambda *told: None
     )
     advice = failure_of(explained(one, replace(report, inferred=inferred)), "a.accord").advice
-    assert advice.index("`invariant NAME: ") < advice.index("counts messages")
+    assert advice.index("write an `invariant`") < advice.index("counts messages")
 
 
 @pytest.mark.slow
