@@ -101,6 +101,7 @@ FOURTEEN_LAMPS = f"""{LAMPS}scenario all_lit:
 def at_once(monkeypatch: pytest.MonkeyPatch) -> None:
     """Ask the engine at once."""
     monkeypatch.setattr(scenarios, "_ALONE", 0.0)
+    monkeypatch.setattr(scenarios._Search, "_early", lambda *given: None)
 
 
 def result_of(spec: str, given: str, seconds: float = 60.0) -> ScenarioResult:

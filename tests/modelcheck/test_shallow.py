@@ -116,7 +116,7 @@ def without_c(monkeypatch):
         ("seats", "one_at_a_time", 17),
     ],
 )
-def test_a_shallow_bug_of_a_service_is_found_on_the_evaluator(name, claim, most_steps, without_c):
+def test_a_shallow_bug_of_a_service_is_found_with_little_work(name, claim, most_steps):
     model = specimen(name)
     found = next(NoveltySearch(model).violations([*claim_needs(model)], 4.0))
     assert confirmed(model, found).name == claim

@@ -210,7 +210,8 @@ class Beside:
     @property
     def _look(self) -> float:
         """The work that is left of the first look."""
-        return 0.0 if self._has_looked else max(0.0, self.question.look - self._work)
+        left = self.question.look - self._work
+        return 0.0 if self._has_looked or left < _LEAST / 2 else left
 
     def _turn(self, deadline: Deadline, work: float) -> None:
         if self._look:
