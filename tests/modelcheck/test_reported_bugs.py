@@ -10,6 +10,7 @@ pytestmark = [pytest.mark.slow, pytest.mark.skipif(compiler() is None, reason="n
 
 VIOLATED = {
     "finished_shard_leased_again": "finished_shards_are_not_replayed",
+    "latch_contenders_requeue_for_ever": "someone_leads",
     "dead_member_gossiped_for_ever": "dead_members_are_forgotten",
 }
 

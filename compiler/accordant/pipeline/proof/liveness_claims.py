@@ -244,9 +244,13 @@ class Liveness:
     ) -> EventualityResult:
         """Model check a claim with so much work, and look for other counterexamples."""
         from accordant.modelcheck.liveness.eventually import decide
+        from accordant.pipeline.proof.rising_values import refutation
 
         check = partial(decide, paused=self._induction.findings.paused)
-        return concrete.around(partial(self._checked, claim, check, work))
+        checked = concrete.around(partial(self._checked, claim, check, work))
+        if isinstance(checked.verdict, Unknown) and not (self._is_brief or self._options.sizes):
+            return refutation(self._model, claim, work) or checked
+        return checked
 
     def _checked(
         self,
