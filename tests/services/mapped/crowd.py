@@ -24,7 +24,8 @@ def engine_with(metadata):
         yield engine
     finally:
         engine.dispose()
-    assert [line for line in log.read_text()[earlier:].splitlines() if "ERROR" in line] == []
+    logged = log.read_text()[earlier:]
+    assert "ERROR" not in logged, logged[logged.index("ERROR") :][:3000]
 
 
 def together(engine, call, arguments):

@@ -9,8 +9,8 @@ The two forms of a lock exclude each other, because each side first takes its ow
 tests the other. A test takes a lock and gives it back. Whoever has entries first shares the lock
 `_HAS_ENTRIES`, so a test of that one usually saves the test of the entries.
 
-A call waits for another's entry either to make its own, or before it has taken any lock. Otherwise
-it would have the advisory lock for which the entry's owner may be waiting.
+A call waits for another's entry only before it has taken any lock, and only tries to make its own.
+So a planned entry can be busy again; such restarts end with the whole service (plan.py).
 
 Settings of the transaction list what it has in both forms. A rollback restores them with the locks.
 """

@@ -67,6 +67,10 @@ class LockingTransaction(MappedTransaction):
         missing = self._missing(self._plan.locks)
         first = self._waiting(missing)
         waiting = self._row_locks.waiting(self._plan)
+        if missing.entries:
+            self._run(first)
+            self._try(self._plan_of_locks())
+            first, missing = [], Missing({}, {})
         results = self._run([*first, *(one.statement for one in waiting)])
         is_untested = "untested" in outcomes(first, results)
         if is_untested:
@@ -274,9 +278,15 @@ class LockingTransaction(MappedTransaction):
         return self._advisory.missing({} if self._is_alone else locks)
 
     def _waiting(self, missing: Missing) -> list[Statement]:
-        earlier = missing.in_memory if self._plan.has_met_entry else {}
-        advisory = self._advisory
-        return advisory.testing(earlier, waits=True) + advisory.taking(missing, waits=True)
+        """Entries are awaited only before any lock is taken, and are then tried."""
+        earlier = (missing.in_memory if self._plan.has_met_entry else {}) | missing.entries
+        in_memory = self._advisory.taking(Missing(missing.in_memory, {}), waits=True)
+        return self._advisory.testing(earlier, waits=True) + in_memory
+
+    def _plan_of_locks(self) -> Plan:
+        plan = Plan()
+        plan.locks = self._plan.locks
+        return plan
 
     def _run(self, statements: Sequence[Statement]) -> list[Result]:
         self.steps += bool(statements)
