@@ -9,8 +9,9 @@ The two forms of a lock exclude each other, because each side first takes its ow
 tests the other. A test takes a lock and gives it back. Whoever has entries first shares the lock
 `_HAS_ENTRIES`, so a test of that one usually saves the test of the entries.
 
-A call waits for another's entry only before it has taken any lock, and only tries to make its own.
-So a planned entry can be busy again; such restarts end with the whole service (plan.py).
+A call only tries an entry, and never waits for one: the server would make it wait for the owner's
+whole transaction, even if the owner has rolled back to its savepoint and now waits itself. So a
+planned entry can be busy again. Such restarts end with the whole service (plan.py).
 
 Settings of the transaction list what it has in both forms. A rollback restores them with the locks.
 """

@@ -60,7 +60,7 @@ class Plan:
     """Advisory `locks`, each exclusive or not, the keys of `rows`, and the values of `guards`.
 
     The last two are by the SQL name of a mapped table, so a plan outlasts a new start of the
-    service. It `has_met_entry` once a lock was busy because of an entry (advisory.py).
+    service.
     """
 
     def __init__(self, needs: Iterable[Need] = ()) -> None:
@@ -68,7 +68,6 @@ class Plan:
         self.rows: dict[str, set[RowId]] = defaultdict(set)
         self.guards: dict[str, set[Any]] = defaultdict(set)
         self.restarts = 0
-        self.has_met_entry = False
         self.add(needs)
 
     @property

@@ -270,7 +270,6 @@ class LockingTransaction(MappedTransaction):
         testing = self._advisory.testing(missing.in_memory, waits=False)
         results = self._run([*testing, *then])
         if "busy" in outcomes(testing, results):
-            self._plan.has_met_entry = True
             raise Busy
         return results[len(testing) :]
 
@@ -278,10 +277,7 @@ class LockingTransaction(MappedTransaction):
         return self._advisory.missing({} if self._is_alone else locks)
 
     def _waiting(self, missing: Missing) -> list[Statement]:
-        """Entries are awaited only before any lock is taken, and are then tried."""
-        earlier = (missing.in_memory if self._plan.has_met_entry else {}) | missing.entries
-        in_memory = self._advisory.taking(Missing(missing.in_memory, {}), waits=True)
-        return self._advisory.testing(earlier, waits=True) + in_memory
+        return self._advisory.taking(Missing(missing.in_memory, {}), waits=True)
 
     def _plan_of_locks(self) -> Plan:
         plan = Plan()
