@@ -13,6 +13,7 @@ from accordant.modelcheck.bmc.symbolic_search import SymbolicSearch
 from accordant.modelcheck.liveness import probe
 from accordant.modelcheck.novelty.search import NoveltySearch
 
+from benchmarks.without import without
 from tests.verdicts.test_bounded import batch, claim_of, verified, without_amounts
 
 pytestmark = pytest.mark.ci
@@ -69,8 +70,8 @@ def test_the_other_searches_and_the_proof_go_on(tmp_path, monkeypatch, text, sta
 def test_a_failure_of_inference_leaves_a_report(tmp_path, monkeypatch):
     monkeypatch.setattr(portfolio, "find_in_parallel", failing(KeyError("atom")))
     monkeypatch.setattr(SymbolicSearch, "violation", failing(KeyError("layer")))
-    skipped = ["derived-lemmas"]
-    result = verified(tmp_path, RIGHT, skip=skipped, search=4)
+    with without("derived-lemmas"):
+        result = verified(tmp_path, RIGHT, search=4)
     assert result.exit_code in (1, 3)
     assert any(note.startswith("inference has failed") for note in notes(result))
     assert "inference has failed" in result.text

@@ -50,6 +50,11 @@ def test_the_groups_name_no_option_that_is_gone():
     assert named == present
 
 
+def test_the_help_of_verify_is_short(monkeypatch):
+    monkeypatch.setenv("COLUMNS", "80")
+    assert len(subcommands(command_line())["verify"].format_help().splitlines()) <= 70
+
+
 def test_the_usage_line_has_only_what_is_required():
     usage = subcommands(command_line())["check-proof"].format_usage()
     assert usage == "usage: accordant check-proof [options] --spec SPEC FILE\n"

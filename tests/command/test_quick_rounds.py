@@ -18,6 +18,7 @@ from accordant.prove.solvers.engines import Engines, Outcome
 from accordant.prove.solvers.light import Light, Result
 from accordant.verdict import Obligation
 
+from benchmarks.without import without
 from tests.compiling import model_of
 
 DRIFT = """protocol Drift
@@ -131,13 +132,13 @@ def test_failed_attempts_are_not_repeated_and_do_not_bind_a_full_run(verify, mon
         return Outcome("unknown")
 
     monkeypatch.setattr(Light, "prove", lambda *_: Result("unknown"))
-    with monkeypatch.context() as patch:
+    with monkeypatch.context() as patch, without("derived-lemmas"):
         patch.setattr(Engines, "run", give_up)
-        first = verify(text, skip="derived-lemmas")
+        first = verify(text)
         assert first.status == "unknown"
         assert "stopped_early" in {one["cause"] for one in first.data["failure"]["undecided"]}
         tasks = {key[0] for key in attempts}
-        assert verify(text, skip="derived-lemmas").status == "unknown"
+        assert verify(text).status == "unknown"
         assert {key[0] for key in attempts} > tasks
         assert set(attempts.values()) == {1}
     assert verify(text, quick=False).ok
@@ -254,7 +255,8 @@ def test_the_step_is_shown_before_the_search_for_a_bug(verify):
         elif "searching the smallest instances" in event.message:
             events.append("search")
 
-    verify(DRIFT + WITH_A_LEMMA, progress=hear, skip="written-proof")
+    with without("written-proof"):
+        verify(DRIFT + WITH_A_LEMMA, progress=hear)
     assert [*dict.fromkeys(events)] == ["step", "search"]
 
 

@@ -11,6 +11,8 @@ from accordant.modelcheck.explicit.reachability import Sweep
 from accordant.modelcheck.novelty.search import NoveltySearch
 from accordant.modelcheck.portfolio import Search
 
+from benchmarks.without import without
+
 CLAIM = """protocol Claim
 request Take
 message Taken
@@ -27,9 +29,10 @@ TRUE = "safety caused: forall n: Node: n.knows implies exists m: Node: m.holds\n
 LEMMAS = ["derived-lemmas"]
 
 
-def verify(tmp_path, text, **options):
+def verify(tmp_path, text, skip=(), **options):
     (path := tmp_path / "spec.accord").write_text(text)
-    return accordant.verify(path, jobs=1, cache=False, **options)
+    with without(*skip):
+        return accordant.verify(path, jobs=1, cache=False, **options)
 
 
 def test_a_bug_in_a_small_instance_is_found_without_inference(tmp_path, monkeypatch):

@@ -23,6 +23,7 @@ from accordant.report.text.obligations import profile_lines
 from accordant.stopwatch import cpu_seconds
 from msgspec import convert
 
+from benchmarks.without import without
 from tests.compiling import ROOT, compile_text
 
 ELECTION = ROOT / "benchmarks/edits/election.accord"
@@ -43,9 +44,10 @@ OVERRUN = 5
 """How many times its counted work a stage may take, on a machine that is as fast as usual."""
 
 
-def verify(tmp_path, text, **options):
+def verify(tmp_path, text, skip=(), **options):
     (path := tmp_path / "spec.accord").write_text(text)
-    return accordant.verify(path, jobs=1, cache=False, **options)
+    with without(*skip):
+        return accordant.verify(path, jobs=1, cache=False, **options)
 
 
 def stages_of(result):
@@ -76,7 +78,7 @@ def test_a_stage_that_overruns_the_limit_leaves_the_report_of_the_earlier_ones(
 
 
 def test_a_skipped_stage_does_not_run(tmp_path):
-    result = verify(tmp_path, POSITIVE, profile=True, skip="derived-lemmas", quick=True, search=0.1)
+    result = verify(tmp_path, POSITIVE, profile=True, skip=[Stage.DERIVED], quick=True, search=0.1)
     assert result.status == "not inductive"
     assert "derived-lemmas" not in stages_of(result)
 
@@ -84,13 +86,13 @@ def test_a_skipped_stage_does_not_run(tmp_path):
 @pytest.mark.ci
 @pytest.mark.parametrize("stage", [stage for stage in Stage if stage is not Stage.VERDICTS])
 def test_a_bug_is_found_without_any_one_stage(tmp_path, stage):
-    assert verify(tmp_path, POSITIVE.replace("n > 0", "n > -2"), skip=stage).status == "refuted"
+    assert verify(tmp_path, POSITIVE.replace("n > 0", "n > -2"), skip=[stage]).status == "refuted"
 
 
 @pytest.mark.parametrize("name", ["verdicts", "guessing"])
 def test_only_an_optional_stage_can_be_skipped(tmp_path, name):
-    with pytest.raises(accordant.UsageError, match="derived-lemmas"):
-        verify(tmp_path, POSITIVE, skip=name)
+    with pytest.raises(ValueError, match="derived-lemmas"):
+        verify(tmp_path, POSITIVE, skip=[name])
 
 
 def obligations(result, status):
@@ -147,8 +149,8 @@ def test_the_profile_names_nothing_that_the_spec_lacks(tmp_path):
 @pytest.mark.ci
 def test_inference_that_is_cut_short_is_unknown(monkeypatch):
     monkeypatch.setattr(budgets.Budget, "unreserved_seconds", lambda self: 0.5)
-    skipped = ["derived-lemmas"]
-    result = accordant.verify(ELECTION, jobs=1, cache=False, skip=skipped, search=0.1)
+    with without("derived-lemmas"):
+        result = accordant.verify(ELECTION, jobs=1, cache=False, search=0.1)
     assert (result.status, result.exit_code) == ("unknown", 3)
 
 

@@ -12,6 +12,7 @@ from accordant.inference.find import Found
 from accordant.modelcheck.liveness import eventually
 from accordant.modelcheck.liveness.instances import Survey
 
+from benchmarks.without import without
 from tests.command.running import run
 from tests.compiling import model_of
 
@@ -43,7 +44,6 @@ role Node never crashes:
 eventually live: true leads to Db.done
 """
 OPEN = "safety caused: forall n: Node: n.heard implies exists m: Node: m.asked\n"
-WITHOUT_LEMMAS = ("--skip", "derived-lemmas", "--search", "10")
 POSSIBLE = "possible live: forall n: Node: n.heard\n"
 ONLY_WITH_TWO = {
     "eventually": "eventually live: forall a, b: Node: a != b and a.asked leads to b.heard\n",
@@ -173,7 +173,8 @@ def test_a_first_look_survives_the_time_limit_of_a_later_stage(tmp_path, monkeyp
 
     late_with(monkeypatch, 3)
     monkeypatch.setattr("accordant.pipeline.proof.stages.inference._infer", overrun)
-    code, found = verified(tmp_path, ECHO + OPEN + EVENTUALLY, *WITHOUT_LEMMAS)
+    with without("derived-lemmas"):
+        code, found = verified(tmp_path, ECHO + OPEN + EVENTUALLY, "--search", "10")
     assert (code, found["status"]) == (3, "unknown")
     assert [one["sizes"] for one in found["instances"]] == ["1 Node", "2 Node"]
 
@@ -193,8 +194,9 @@ def test_liveness_continues_its_first_look_in_time_that_inference_leaves(tmp_pat
 
     monkeypatch.setattr(Survey, "scope", scope)
     monkeypatch.setattr("accordant.pipeline.proof.stages.inference._find", find)
-    options = (*WITHOUT_LEMMAS, "--timeout", "100")
-    _, found = verified(tmp_path, ECHO + OPEN + EVENTUALLY, *options)
+    options = ("--search", "10", "--timeout", "100")
+    with without("derived-lemmas"):
+        _, found = verified(tmp_path, ECHO + OPEN + EVENTUALLY, *options)
     assert found["status"] == "holds"
     assert checked == [1, 2, 3, 3]
     assert max(seconds) <= 60

@@ -66,7 +66,6 @@ def verify(
     size: Mapping[str, int] | str | None = None,
     seed: int = VerifySettings.seed,
     profile: bool = False,
-    skip: str | Iterable[str] = (),
     details: bool = False,
     save_executions: PathLike | None = None,
     itf: PathLike | None = None,

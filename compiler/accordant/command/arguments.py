@@ -49,7 +49,7 @@ class Parser(shared.Parser):
             self.file("--report", "write the results as a self-contained HTML report")
         self.file("--junit", "write the verdicts as JUnit XML")
         self.file("--sarif", "write failures and warnings as SARIF 2.1.0")
-        on = "print GitHub pull request annotations (default: on in GitHub Actions)"
+        on = "print annotations, as by default in GitHub Actions"
         self.add_argument("--annotations", action="store_true", default=None, help=on)
         off: dict[str, Any] = {"action": "store_false", "default": None, "dest": "annotations"}
         self.add_argument("--no-annotations", **off, help="do not print annotations")

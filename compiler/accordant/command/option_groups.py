@@ -17,10 +17,10 @@ _MODEL_CHECKING: Final = "--size --liveness-states"
 _OWN: Final = {
     "verify": {
         COMMON: "--quick --only --details --timeout",
-        "counterexamples": "--search --counterexamples --save-executions --itf",
-        "proof search": "--no-infer --infer-time --seed --skip --profile --save-outlines",
-        "model checking": _MODEL_CHECKING,
-        "independent checks": "--recheck --certificate",
+        "counterexamples": f"--search --counterexamples {_MODEL_CHECKING} --save-executions --itf",
+        "proofs": (
+            "--no-infer --infer-time --seed --profile --save-outlines --recheck --certificate"
+        ),
     },
     "build": {
         COMMON: "--output --dry-run --leave-open --unproved --timeout",

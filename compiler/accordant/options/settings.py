@@ -7,7 +7,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import MISSING, dataclass, field, fields
 from pathlib import Path
-from typing import Any, Final, Literal, Self, TypeAlias
+from typing import Any, ClassVar, Final, Literal, Self, TypeAlias
 
 from accordant.errors import UsageError
 from accordant.modelcheck import LIVENESS_STATES
@@ -24,7 +24,6 @@ from accordant.options.kinds import (
     one_of,
     unchecked,
 )
-from accordant.options.stages import Stage
 
 Mode: TypeAlias = Literal["stop", "rolling", "rollback"]
 MODES: Final[tuple[Mode, ...]] = ("stop", "rolling", "rollback")
@@ -67,11 +66,11 @@ def _module_spec() -> Any:
 
 
 def _save_executions() -> Any:
-    return option(DIRECTORY, "save each execution found as a schedule for `simulate --replay`")
+    return option(DIRECTORY, "save each execution found, for `simulate --replay`")
 
 
 def _itf() -> Any:
-    return option(DIRECTORY, "save each execution found as an ITF trace, for other tools")
+    return option(DIRECTORY, "save each execution found as an ITF trace")
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -95,9 +94,9 @@ class UpgradeSettings(Settings):
     """The options that select an upgrade."""
 
     previous: tuple[Path, ...] = _previous(
-        "an earlier version to upgrade from: a spec, or a module whose spec is unchanged"
+        "the spec or module of an earlier version to upgrade from"
     )
-    mode: Mode | None = _mode("verify only this kind of upgrade, and fail unless it is safe")
+    mode: Mode | None = _mode("verify only this kind of upgrade, which must be safe")
     timeout: float = option(SECONDS, TIME_LIMIT, 300.0)
 
 
@@ -110,8 +109,7 @@ class ProofSettings(UpgradeSettings):
     )
     size: tuple[tuple[str, int], ...] = option(
         kinds.SIZES,
-        "model check liveness and linearizability with these numbers of nodes and values, and "
-        "these values of parameters",
+        "numbers of nodes and values, and values of parameters, for liveness and linearizability",
         (),
     )
     jobs: int | None = _jobs()
@@ -124,65 +122,52 @@ class VerifySettings(ProofSettings):
     """The options of `verify`."""
 
     only: tuple[str, ...] = option(
-        kinds.NAMES, "verify only this property, fact, scenario or action (repeatable)", ()
+        kinds.NAMES, "verify only this claim, fact or action (repeatable)", ()
     )
     quick: bool = option(
         FLAG,
-        "get an answer soon: use only written, derived and cached invariants, and search for bugs "
-        "only briefly. This can miss a bug, or leave a hard proof undecided; the report says what "
-        "was not tried",
+        "get an answer soon: use only written, derived and cached invariants, and search only "
+        "briefly. This can miss a bug or a proof",
         False,
     )
     search: float | None = option(
         SECONDS,
-        "search for a counterexample for about this long. The search counts its work instead of "
-        "reading a clock, so it goes equally far on any machine. By default, it may take as long "
-        "as inference does. Without inference, it gets 60 seconds for each unproved property",
+        "search for a bug for about this long, counted in work (default: as long as inference)",
     )
     infer: bool = option(FLAG, "do not infer missing invariants", True)
     infer_time: float | None = option(
         SECONDS,
         "time limit for invariant inference (default: until `--timeout`)",
     )
-    counterexamples: int = option(COUNT, "show up to N different counterexamples per property", 1)
+    counterexamples: int = option(COUNT, "show up to N for each property", 1)
     seed: int = option(INTEGER, "the random seed", 0)
-    profile: bool = option(
-        FLAG, "prove without the cache, and report the time of each stage and of the solver", False
-    )
-    skip: tuple[str, ...] = option(
-        kinds.NAMES, "skip this stage of the proof; `--profile` shows the names (repeatable)", ()
-    )
+    profile: bool = option(FLAG, "prove without the cache, and show where the time goes", False)
     details: bool = option(
         FLAG,
-        "print all verdicts, instances and counterexamples, with whole states and diagrams",
+        "print all verdicts and instances, and whole states",
         False,
     )
     save_executions: Path | None = _save_executions()
     itf: Path | None = _itf()
     save_outlines: Path | None = option(
         DIRECTORY,
-        "if the search for a liveness proof ends with an unfinished `proof:`, save that, and do "
-        "not model check the claim",
+        "save an unfinished liveness `proof:`, and do not model check its claim",
     )
     check: bool = option(
         FLAG,
-        "recheck the verdicts with the independent proof checker and interpreter",
+        "recheck the verdicts with the independent checker",
         False,
         "--recheck",
     )
-    certificate: Path | None = option(
-        FILE, "recheck the proof, and write its certificate for `check-proof`"
-    )
+    certificate: Path | None = option(FILE, "recheck, and write a certificate for `check-proof`")
+    skip: ClassVar[tuple[str, ...]] = ()
+    """Stages of the proof that do not run. This is no option: `benchmarks/without.py` sets it."""
 
     def __post_init__(self) -> None:
         if self.mode is not None and self.only:
             raise UsageError("--mode cannot be combined with --only")
         if self.previous and self.only:
             raise UsageError("--from cannot be combined with --only")
-        optional = [stage.value for stage in Stage if stage is not Stage.VERDICTS]
-        for name in self.skip:
-            if name not in optional:
-                raise UsageError(f"--skip: `{name}` is not one of {', '.join(optional)}")
 
     @property
     def rechecks(self) -> bool:
