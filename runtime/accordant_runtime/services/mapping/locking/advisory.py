@@ -2,8 +2,8 @@
 
 That memory is small, and all sessions share it. So any further lock on values is an *entry*: a row
 that the transaction inserts into the service's own table, and deletes at once. Until the
-transaction ends, the primary key makes any other insert of that row wait. An entry cannot be
-shared, which can only cause more waiting.
+transaction ends, the primary key blocks any other insert of that row. An entry cannot be shared,
+which can only cause more restarts.
 
 The two forms of a lock exclude each other, because each side first takes its own form and then
 tests the other. A test takes a lock and gives it back. Whoever has entries first shares the lock
@@ -49,10 +49,10 @@ _WAIT: Final = _TAKE.format(
 _GIVE: Final = f"""SELECT set_config('accordant.wanted', $1, true) IS NULL,
     CASE WHEN $2::bool THEN pg_advisory_xact_lock_shared({_HAS_ENTRIES}) END IS NULL"""
 _ENTRIES: Final = f"""{TURN} DECLARE
-        usual text := current_setting('lock_timeout'); waits bool := {{1}};
+        usual text := current_setting('lock_timeout');
         number int8; is_exclusive bool; is_entry bool; list text; mark text;
     BEGIN
-        IF NOT waits THEN PERFORM set_config('lock_timeout', '5ms', true); END IF;
+        PERFORM set_config('lock_timeout', '5ms', true);
         FOR number, is_exclusive, is_entry IN SELECT one ->> 0, one ->> 1, one ->> 2
             FROM json_array_elements(current_setting('accordant.wanted')::json) AS one
         LOOP
@@ -75,7 +75,7 @@ _ENTRIES: Final = f"""{TURN} DECLARE
             END;
         END LOOP;
         PERFORM set_config('lock_timeout', usual, true), set_config('accordant.wanted', '', true);
-    EXCEPTION WHEN lock_not_available THEN IF waits THEN RAISE; END IF;
+    EXCEPTION WHEN lock_not_available THEN NULL;
     END $turn$"""
 """An insert cannot merely try, so it gets a moment. The server logs no error that a block catches.
 The entries are spread over 64 lists, since each addition copies one."""
@@ -118,28 +118,32 @@ class AdvisoryLocks:
         self._in_memory |= missing.in_memory
         self._all |= missing.in_memory | missing.entries
 
-    def taking(self, missing: Missing, *, waits: bool) -> list[Statement]:
-        """Return what takes some locks."""
-        statements: list[Statement] = []
-        if locks := missing.in_memory:
-            held = json.dumps([(*rank, x) for rank, x in (self._in_memory | locks).items()])
-            numbers, modes = [str(number) for _, number in locks], [*map(str, locks.values())]
-            statements.append((_WAIT if waits else _TRY, [numbers, modes, held]))
-        return statements + self._on_entries(missing.entries, are_kept=True, waits=waits)
+    def waiting(self, missing: Missing) -> list[Statement]:
+        """Return what waits for those of some locks that are in memory."""
+        return self._on_memory(_WAIT, missing.in_memory)
 
-    def testing(self, locks: Mapping[Rank, bool], *, waits: bool) -> list[Statement]:
+    def trying(self, missing: Missing) -> list[Statement]:
+        """Return what takes some locks if they are free."""
+        entries = self._on_entries(missing.entries, are_kept=True)
+        return self._on_memory(_TRY, missing.in_memory) + entries
+
+    def testing(self, locks: Mapping[Rank, bool]) -> list[Statement]:
         """Return what tests the entries of some locks."""
         with_values = {rank: x for rank, x in locks.items() if rank[0]}
-        return self._on_entries(with_values, are_kept=False, waits=waits)
+        return self._on_entries(with_values, are_kept=False)
 
-    def _on_entries(
-        self, locks: Mapping[Rank, bool], *, are_kept: bool, waits: bool
-    ) -> list[Statement]:
+    def _on_memory(self, text: str, locks: dict[Rank, bool]) -> list[Statement]:
+        if not locks:
+            return []
+        held = json.dumps([(*rank, x) for rank, x in (self._in_memory | locks).items()])
+        numbers, modes = [str(number) for _, number in locks], [*map(str, locks.values())]
+        return [(text, [numbers, modes, held])]
+
+    def _on_entries(self, locks: Mapping[Rank, bool], *, are_kept: bool) -> list[Statement]:
         if not locks:
             return []
         wanted = json.dumps([(number, x, are_kept) for (_, number), x in locks.items()])
-        block = _ENTRIES.format(self._own, waits)
-        return [(_GIVE, [wanted, str(are_kept)]), (block, ()), *([] if waits else [(_OUTCOME, ())])]
+        return [(_GIVE, [wanted, str(are_kept)]), (_ENTRIES.format(self._own), ()), (_OUTCOME, ())]
 
 
 def outcomes(statements: Sequence[Statement], results: Sequence[Result]) -> set[str]:

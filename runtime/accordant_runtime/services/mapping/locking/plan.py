@@ -2,22 +2,27 @@
 
 An attempt first takes the locks of its plan, and waits for those. The order is the same for all:
 the service's own table, the advisory locks by rank (advisory.py), and the rows by table and key
-(row_locks.py). After that it only tries. If a lock is `Busy`, the call rolls back to its savepoint,
+(row_locks.py). After that it only tries. It also only tries an entry, even a planned one, and the
+test for another's entry (advisory.py). If a lock is `Busy`, the call rolls back to its savepoint,
 which frees all that the attempt has locked. It adds what it has needed to the plan, and starts
 again. A node's calls share a plan, and roll their transaction back.
 
-No deadlock. A call that waits for a lock has only earlier ones, so whoever has that lock either
-waits for a later one, or for none. The order has no cycle, so some call can always go on. This
-assumes that its transaction has no locks from before the call, and that the writes do not wait. A
-write can wait for a constraint, as when two calls insert the same value into a unique column.
-The try of an entry waits for a few milliseconds, and then gives up by itself (advisory.py).
+No deadlock. Apart from entries, for which nobody waits, a call that waits for a lock has only
+earlier ones. So whoever has that lock either waits for a later one, or for none. The order has no
+cycle, so some call can always go on. This assumes that its transaction has no locks from before the
+call, and that the writes do not wait. A write can wait for a constraint, as when two calls insert
+the same value into a unique column. The try of an entry gives up after a few milliseconds.
 
-A call ends. Each restart adds the busy lock to the plan, and no later attempt can find that one
-busy. While the rows stay the same, an operation needs the same finitely many locks. But other calls
-may keep changing what it needs. So after `RESTARTS` restarts the plan is the whole service: that
-waits for all other calls and keeps new ones out, so none of them has a lock any more. The call then
-waits for any row that other code has locked, and does not restart for that either. A call whose
-locks change with `now` ends in the same way (service.py).
+A call ends. Each restart adds the busy lock to the plan, and a later attempt can find that one busy
+only because of an entry. While the rows stay the same, an operation needs the same finitely many
+locks. But other calls may keep changing what it needs, and an entry lasts until its transaction
+ends. So after `RESTARTS` restarts the plan is the whole service: that waits for all other calls and
+keeps new ones out, so none of them has a lock any more. The call then waits for any row that other
+code has locked, and does not restart for that either. A call whose locks change with `now` ends in
+the same way (service.py).
+
+An earlier call leaves its transaction with a shared lock on the service's own table. So two such
+transactions deadlock if both need the whole service, even if they have no row in common.
 """
 
 from __future__ import annotations

@@ -63,9 +63,9 @@ class LockingTransaction(MappedTransaction):
         self._unused: dict[tuple[object, ...], list[object]] = {}
 
     def take(self) -> None:
-        """Wait for the planned locks, and read the planned rows."""
+        """Wait for the planned locks, but only try their entries. Read the planned rows."""
         missing = self._missing(self._plan.locks)
-        first = self._waiting(missing)
+        first = self._advisory.waiting(missing)
         waiting = self._row_locks.waiting(self._plan)
         if missing.entries:
             self._run(first)
@@ -90,7 +90,7 @@ class LockingTransaction(MappedTransaction):
         plan = self._plan
         if plan.restarts:
             rows = (one.statement for one in self._row_locks.waiting(plan))
-            self._run([*self._waiting(self._missing(plan.locks)), *rows, (WAITED, ())])
+            self._run([*self._advisory.waiting(self._missing(plan.locks)), *rows, (WAITED, ())])
         self._try(plan)
         for name, table in self._row_locks.tables.items():
             with suppress(Violation):  # as above
@@ -245,7 +245,7 @@ class LockingTransaction(MappedTransaction):
     def _try(self, wanted: Plan, then: Sequence[Statement] = ()) -> list[Result]:
         """Until a guard is locked, other code may create a row that was missing."""
         missing = self._missing(wanted.locks)
-        first = self._advisory.taking(missing, waits=False)
+        first = self._advisory.trying(missing)
         guards = {name: values - self._guarded[name] for name, values in wanted.guards.items()}
         guarding = self._row_locks.guarding(guards, self._clause)
         absences = [
@@ -267,7 +267,7 @@ class LockingTransaction(MappedTransaction):
         return results
 
     def _test_entries(self, missing: Missing, then: Sequence[Statement] = ()) -> list[Result]:
-        testing = self._advisory.testing(missing.in_memory, waits=False)
+        testing = self._advisory.testing(missing.in_memory)
         results = self._run([*testing, *then])
         if "busy" in outcomes(testing, results):
             raise Busy
@@ -275,9 +275,6 @@ class LockingTransaction(MappedTransaction):
 
     def _missing(self, locks: Mapping[Rank, bool]) -> Missing:
         return self._advisory.missing({} if self._is_alone else locks)
-
-    def _waiting(self, missing: Missing) -> list[Statement]:
-        return self._advisory.taking(Missing(missing.in_memory, {}), waits=True)
 
     def _plan_of_locks(self) -> Plan:
         plan = Plan()
