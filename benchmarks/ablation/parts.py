@@ -85,6 +85,7 @@ PARTS: Final[dict[str, Stubbed | Rows]] = {
     "bounded": Stubbed("inference.counterexample_sources.Bounded._search", _no_proof),
     "log-schema": Stubbed("inference.counterexample_sources.find_log", _none),
     "mined": Stubbed("inference.candidate_sources.Mined._search", _no_proof),
+    "backward": Stubbed("inference.candidate_sources.Backward._search", _no_proof),
     "replicated": Stubbed("inference.candidate_sources.Replicated._search", _no_proof),
     "simplifications": Stubbed("inference.schedule.simplifications", _empty),
     "quorum-facts": Stubbed("inference.quorum_facts._claims", _empty),

@@ -18,8 +18,9 @@ from tests.inference.patiently import CHECK, infer
 
 FOLDER = ROOT / "tests/inference/crdts"
 COVERED_ELSEWHERE = {
-    "or_set_vectors",  # only for the tests of sampling
+    "or_set_vectors",  # has a test of its own
     "or_set_state",  # test_spelling.py proves it
+    "or_set_causal",  # combines `or_set_ops` and `causal_broadcast`
 }
 
 
@@ -39,11 +40,22 @@ def assert_proved(one):
 
 
 @pytest.mark.slow
+def test_an_observed_remove_set_with_version_vectors_is_proved():
+    assert_proved(compiled("or_set_vectors"))
+
+
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "name", sorted({path.stem for path in FOLDER.glob("*.accord")} - COVERED_ELSEWHERE)
 )
 def test_a_crdt_is_proved_from_safety_alone(name):
     assert_proved(compiled(name))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", ["vector_clocks", "causal_broadcast", "linearizable_register"])
+def test_a_bundled_spec_is_proved_from_safety_alone(name):
+    assert_proved(bare(ROOT / f"specs/{name}.accord"))
 
 
 @pytest.mark.ci
@@ -52,6 +64,7 @@ def test_a_merge_that_revives_removed_elements_is_not_proved():
         compiled("or_set_vectors", " where d.number > clock[d.origin]", " where true").model
     )
     assert (found.complete, found.reason) == (False, "a random execution violates no_resurrection")
+    assert found.proved == ("add_wins", "only_added_elements")
 
 
 def test_random_executions_send_sets_of_any_size():

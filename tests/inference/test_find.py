@@ -75,6 +75,7 @@ def test_nothing_depends_on_there_being_finitely_many_nodes() -> None:
 
 @pytest.mark.usefixtures("without_derived_lemmas")
 def test_when_time_runs_out_what_holds_is_told_and_what_is_open(monkeypatch) -> None:
+    monkeypatch.setattr("accordant.inference.schedule.Backward.is_wanted", False)
     monkeypatch.setattr("accordant.inference.schedule.Mined.is_wanted", False)
 
     def late(text: str) -> None:

@@ -112,6 +112,7 @@ def test_a_rewritten_election_has_the_symbols_of_the_plain_one(name):
 @pytest.mark.parametrize("name", ["statistic", "counted", "integers"])
 def test_the_lemmas_are_proved_on_the_rewritten_spec(name, monkeypatch):
     monkeypatch.setattr("accordant.inference.schedule.Mined.is_wanted", False)
+    monkeypatch.setattr("accordant.inference.schedule.Backward.is_wanted", False)
     assert is_proved(rewritten(ELECTION, *ELECTIONS.get(name, INTEGERS)))
 
 
@@ -153,6 +154,7 @@ def test_an_integer_that_holds_only_literals_is_an_enum():
 @pytest.mark.parametrize("more", [(), SENT_MODES], ids=["stored", "sent"])
 def test_lemmas_about_an_enum_are_proved_of_the_integer(more, monkeypatch):
     monkeypatch.setattr("accordant.inference.schedule.Mined.is_wanted", False)
+    monkeypatch.setattr("accordant.inference.schedule.Backward.is_wanted", False)
     assert is_proved(rewritten(ELECTION, *MODES, *more))
 
 
@@ -342,12 +344,14 @@ def test_integers_that_are_only_tested_for_equality_are_opaque():
 @pytest.mark.ci
 def test_lemmas_about_an_opaque_integer_name_its_literals(monkeypatch):
     monkeypatch.setattr("accordant.inference.schedule.Mined.is_wanted", False)
+    monkeypatch.setattr("accordant.inference.schedule.Backward.is_wanted", False)
     assert is_proved(rewritten(REGISTER))
 
 
 @pytest.mark.slow
 def test_a_size_that_equals_a_majority_implies_a_quorum(monkeypatch):
     monkeypatch.setattr("accordant.inference.schedule.Mined.is_wanted", False)
+    monkeypatch.setattr("accordant.inference.schedule.Backward.is_wanted", False)
     assert is_proved(rewritten(ELECTION, *counted("size(votes) = total Node // 2 + 1")))
 
 

@@ -23,6 +23,7 @@ from accordant.finite.fast.bounds import Span, spans
 from accordant.finite.fast.compiled import compile_formula, known_sizes
 from accordant.finite.structure import Structure, Value
 from accordant.inference.atoms.atom import Atom
+from accordant.inference.backward.samples import Samples
 from accordant.inference.denial.states import Compiler, numbering, state_of
 from accordant.inference.sampling.samples import sample_of
 from accordant.inference.sampling.table import CompiledTable, PlainTable, Table, Tables
@@ -301,6 +302,15 @@ def numbered_states(case: Case) -> Iterator[Value]:
         yield from (bool(function(state, *values)) for function in functions)
 
 
+def sample_queries(case: Case) -> Iterator[Value]:
+    """The formulas are the literals of a query, whose variables already have values."""
+    samples = Samples(case.model, Deadline(None), None)
+    truths = samples._growing(case.formulas)
+    for structure in case.states:
+        samples.states = [samples.state(structure)]
+        yield from truths(dict(case.values))
+
+
 def z3_terms(case: Case) -> Iterator[Value]:
     """Every carrier is an enumeration, so Z3 decides the quantifiers."""
     carriers = case.first.carriers
@@ -339,16 +349,17 @@ INTERPRETERS = {
     columns_in_python: 100,
     columns_in_c: 100,
     numbered_states: 60,
+    sample_queries: 60,
     z3_terms: 8,
     smt_rules: 4,
 }
 """Each with its number of cases, for a few seconds at most."""
 
 
-WITH_INTEGERS = {python: 150, native: 8, circuit_with_integers: 20}
+WITH_INTEGERS = {python: 150, native: 8, circuit_with_integers: 20, sample_queries: 30}
 """The same for formulas with integers."""
 
-WITH_LISTS = {python: 60, native: 3}
+WITH_LISTS = {python: 60, native: 3, sample_queries: 30}
 """The same for formulas with lists and maps."""
 
 

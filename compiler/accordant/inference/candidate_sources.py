@@ -13,6 +13,10 @@ from msgspec import structs
 
 from accordant.deadline import Deadline, OutOfTime, time_left
 from accordant.finite.steps.successors import machine
+from accordant.inference.backward.argument import has_universal_premise
+from accordant.inference.backward.policies import CompiledSamples, FewSamples, Policy
+from accordant.inference.backward.reachability import Search
+from accordant.inference.backward.walks import DeepWalks
 from accordant.inference.ledger import Claimed, L
 from accordant.inference.lemma import Lemma
 from accordant.inference.logs.lists import ListLog, appended_lists
@@ -26,6 +30,8 @@ from accordant.inference.numeric.templates import Templates
 from accordant.inference.replication.candidates import Candidate, candidates
 from accordant.inference.replication.records import Records
 from accordant.inference.replication.schema_houdini import LogSelection, situation
+from accordant.inference.sampling import sizes
+from accordant.inference.sampling.evidence import Evidence, is_finite
 from accordant.inference.sampling.walks import Walks
 from accordant.inference.search.cti import Claim
 from accordant.inference.search.loop import MINIMIZING
@@ -42,6 +48,9 @@ _WALKS = 200
 
 _KEPT, _MINED = 3000, 800
 """The most samples of a replicated log, and those of them on which every candidate is tested."""
+
+_DEEP, _COMPILED = 1.0, 40_000
+"""The work for the first samples of the backward search, and the most of a compiled instance."""
 
 
 class _Selecting(Source, Generic[L]):
@@ -146,6 +155,7 @@ class _OfLemmas(_Selecting[Lemma]):
                 houdini = Houdini(structs.replace(self.model, actions=actions), deadline)
                 houdini.false = first.false
                 houdini.hints = [claim for claim in proved if isinstance(claim, Lemma)]
+                houdini.supports = {c: proved[c] for c in first.supports if c in proved}
                 houdini.run((), self.problem.progress)
             houdini.deadline = deadline.after_work(MINIMIZING)
             houdini.minimize()
@@ -172,6 +182,42 @@ class Mined(_OfLemmas):
                 houdini.run([c for c in miner.candidates if c.level <= level], problem.progress)
                 if houdini.false.issuperset(houdini.open):
                     break
+        return self._ending(houdini)
+
+
+class Backward(_OfLemmas):
+    """Approximations of the pre-images of violations, which the prover then confirms.
+
+    Needed by tests/inference/backward/shard_lease.accord.
+    """
+
+    explains, credit = False, 8.0
+
+    def _search(self) -> str:
+        problem, model = self.problem, self.model
+        self.selection = houdini = Houdini(model, self.deadline)
+        problem.progress(f"working backwards, with states of {problem.scope.describe(model)}")
+        templates = Templates(model)
+        walks = DeepWalks(model, problem.scope, templates.literals, self.options.seed, varied=True)
+        states = walks.batch(_DEEP)
+        problem.samples.add(self, walks, states[::10])  # they are large, and neighbours are alike
+        if self._adopt(houdini, tested=True):
+            policy: Policy
+            if self.options.native and is_finite(model):
+                evidence = Evidence(model, (), self.options.seed, states=_COMPILED)
+                evidence.gather(sizes.many_values(model, problem.scope))
+                evidence.walk_on()
+                policy = CompiledSamples(templates, walks, states, self.deadline, evidence)
+            else:
+                policy = FewSamples(templates, walks, states, self.deadline)
+            search = Search(policy)
+            search.start_from(problem.derived)
+            own = (claim for claim in houdini.wanted if isinstance(claim, Property | Assertion))
+            search.run((claim for claim in own if claim not in houdini.false), problem.progress)
+            houdini.supports = search.argument()
+            houdini.corollaries = [p for p in model.properties if has_universal_premise(p.formula)]
+            houdini.hints = lemmas_of(houdini.supports)
+            houdini.run((), problem.progress)
         return self._ending(houdini)
 
 

@@ -4,6 +4,7 @@ Each algorithm is a *source* of lemmas:
 
 - `General`: an IC3-style loop that generalizes counterexamples to induction against samples.
 - `Bounded`: that loop over a finite language of clauses about quorums, and a schema for logs.
+- `Backward`: backward reachability with approximations (BRAB), as in Cubicle.
 - `Mined`: dynamic invariant detection as in Daikon, followed by Houdini.
 - `Replicated`: Houdini on the instances of a schema for replicated logs in lists.
 

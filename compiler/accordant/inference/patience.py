@@ -11,7 +11,7 @@ if TYPE_CHECKING:
     from accordant.inference.source import Source
 
 _PATIENCE = 60.0
-"""The usual work without an improvement."""
+"""The usual work without an improvement. The backward search has gone 40 before it succeeded."""
 
 _USUAL_SECONDS = 300.0
 """A longer time limit than this raises the patience in proportion."""

@@ -1,10 +1,35 @@
-"""How inference prints formulas about time."""
+"""Inference of invariants about time."""
 
 import pytest
+from accordant.inference.find import Options, find
 from accordant.inference.printing.formulas import FormulaPrinter, Inexpressible
 from accordant.model.term import Quantified, Sort, Var, at_most
+from accordant.pipeline.proof.claims import VerifyOptions, decide_claims
+from accordant.pipeline.proof.declarations import extended
 
-from tests.features.clocks.variants import variant
+from tests.compiling import ROOT, compile_text
+from tests.features.clocks.variants import NAMES, variant
+
+
+def assert_inferred(one):
+    found = find(one.model, Options(seconds=300.0))
+    assert found.complete, found.reason
+    report = decide_claims(extended(one, found.invariants).model, VerifyOptions(search=False))
+    assert report.status == "proved"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "name", [n if n == "lease" else pytest.param(n, marks=pytest.mark.slow) for n in NAMES]
+)
+def test_a_lease_is_proved_from_safety_alone(name):
+    assert_inferred(variant(name))
+
+
+@pytest.mark.slow
+def test_the_bundled_lease_is_proved_without_its_invariants():
+    text = (ROOT / "specs/timed_lease.accord").read_text("utf-8")
+    assert_inferred(compile_text(text[: text.index("\nscenario ")]))
 
 
 @pytest.mark.parametrize(

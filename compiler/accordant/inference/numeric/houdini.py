@@ -6,7 +6,7 @@ is in `selection`; this module chooses the hypotheses and the solver attempts of
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from dataclasses import replace
 
 from accordant.deadline import Deadline
@@ -55,6 +55,11 @@ class Houdini(Selection[Lemma]):
         super().__init__(model, deadline)
         self.hints: list[Lemma] = []
         """Lemmas that come before the candidates."""
+        self.supports: dict[Claim, list[Claim]] = {}
+        """The likely hypotheses of some claims, for which all of the prover's strategies are
+        tried."""
+        self.corollaries: Collection[Claim] = ()
+        """The properties that are likely to follow from the lemmas without a step."""
         self._corollary_tasks: dict[str, Task] = {}
         """For a task that was discharged as a corollary, the task of deriving its property."""
         self._pool: list[Claim] = []
@@ -118,10 +123,25 @@ class Houdini(Selection[Lemma]):
     def _discharge(self, claim: Claim, task: Task, needed: Sequence[Claim]) -> bool:
         if not task.inductive:
             return self._prove(task, (), self._thorough)
+        if claim in self.corollaries and self._derive(claim, task, needed):
+            return True
+        hinted = self._assumable((claim, *self.supports.get(claim, ())))
+        if claim in self.supports and (
+            self._prove(task, hinted, _QUICK) or self._insist(task, hinted)
+        ):
+            return True
         was_derived = self._corollary_tasks.pop(task.digest, None) is not None
         if was_derived and self._derive(claim, task, needed):
             return True
-        return self._search(task, needed, self._pool) or self._derive(claim, task, needed)
+        if self._search(task, needed, self._pool):
+            return True
+        others = self._assumable((*needed, *self.hints))
+        if claim in self.supports and self._insist(task, others):
+            return True
+        return self._derive(claim, task, needed)
+
+    def _assumable(self, claims: Iterable[Claim]) -> list[Claim]:
+        return [c for c in claims if c not in self.dropped and not isinstance(c, Assertion)]
 
     def _search(self, task: Task, needed: Sequence[Claim], pool: Sequence[Claim]) -> bool:
         for given, rows in self._attempts(task, needed, pool):
@@ -151,7 +171,7 @@ class Houdini(Selection[Lemma]):
     def _prove_again(self, task: Task, given: Sequence[Claim]) -> bool:
         goal = self._corollary_tasks.get(task.digest)
         if goal is None:
-            self._worked.setdefault(task.digest, MATCHING)  # if it was once derived
+            self._worked.setdefault(task.digest, MATCHING)  # if `_insist` has proved it
         proved = super()._prove_again(goal or task, given)
         if proved and goal:
             self._adopt(task, goal)
@@ -200,6 +220,13 @@ class Houdini(Selection[Lemma]):
 
     def _has_sums(self, claim: Claim) -> bool:
         return has_sums(self._hypothesis(claim).formula)
+
+    def _insist(self, task: Task, given: Sequence[Claim]) -> bool:
+        hypotheses = self._hypotheses(dict.fromkeys(given))
+        core = self._session.insist(task, hypotheses, "normal", self.deadline)
+        proved = self._keep(task, given, core)
+        self.deadline.check()
+        return proved
 
 
 def _is_equality(claim: Claim) -> bool:

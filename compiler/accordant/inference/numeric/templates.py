@@ -173,6 +173,11 @@ class Templates:
         guarded = is_guarded(plain.formula, self.supported, self._defaults, self.computed)
         return guarded and all(map(self.is_expressible, (*plain.given, *plain.then)))
 
+    def can_use(self, term: Term) -> bool:
+        """Whether a lemma can contain a formula or a value."""
+        guarded = is_guarded(term, self.supported, self._defaults, self.computed)
+        return guarded and self._reads_correct_nodes(term) and self.is_expressible(term)
+
     def _made(self, terms: Iterable[Term], origin: Origin) -> list[Template]:
         found = []
         for original in terms:

@@ -15,6 +15,7 @@ from re import finditer
 from typing import TypeVar
 
 from accordant.deadline import in_threads, spend
+from accordant.finite.domains.integers import has_computed_values
 from accordant.finite.structure import Structure
 from accordant.inference.atoms.atom import Atom
 from accordant.inference.lemma import Lemma
@@ -28,6 +29,7 @@ from accordant.inference.sampling.samples import (
 )
 from accordant.inference.sampling.store import Known, Pool, Store
 from accordant.inference.sampling.table import CompiledTable, Table, Tables, library
+from accordant.model.sorts import SetSort
 from accordant.model.system import Model
 from accordant.model.term import Sort, Term, symbols_of
 from accordant.modelcheck.instances.scope import Scope
@@ -56,8 +58,8 @@ _COMPILING, _STATE = 0.5, 3e-5
 _NEAR, _WAYS = 64, 16
 """For `falsify`: the starting states per omitted literal, and the assignments to the variables."""
 
-_SHORT, _KNOWN_PER_NEW = 16, 10
-"""The length of a walk in `falsify`, and the known states per state it visits."""
+_LONG, _SHORT, _KNOWN_PER_NEW = 100, 16, 10
+"""The length of a long walk and of one in `falsify`, and the known states per state it visits."""
 
 _RACES, _STRIDE = 4_000, 4
 """With tasks: the states that `falsify` visits, and the steps between samples. Races need long
@@ -159,6 +161,14 @@ class Evidence:
         spend(3e-4)
         return not any(_matching(table, literals) for table in self.tables)
 
+    def counterexample(self, lemma: Lemma) -> Structure | None:
+        """Return a known state that a lemma excludes."""
+        for known in (known for pool in self._pools for known in pool.known):
+            spend(3e-4)
+            if column := _matching(known.table, self._literals(lemma)):
+                return known.states.structure(column.bit_length() - 1)
+        return None
+
     def some_states(self, count: int) -> list[Tabled]:
         """Return about `count` known states. This needs a C compiler."""
         each = count // max(1, len(self._pools)) + 1
@@ -215,6 +225,14 @@ class Evidence:
         else:
             self._learn(pool, starts.discover(count * _STEPS // 4, count, self._seed), lemmas)
         return self.refuted(lemmas)
+
+    def walk_on(self) -> None:
+        """Replace all but the novel states of each instance by those of long walks."""
+        for pool in self._pools:
+            kept = pool.common.states.chosen(range(min(pool.limit, pool.common.states.count)))
+            new = self._starts(pool).roam(_LONG, 2 * _STRIDE, 4 * pool.limit, self._seed)
+            pool.common = self._known(kept.joined(new))
+            spend(_STATE * pool.common.states.count)
 
     def _starts(self, pool: Pool) -> States:
         starts = pool.common.states.chosen(self._some(pool.common.table.all, 8 * _NEAR))
@@ -282,3 +300,9 @@ def _matching(table: Table, literals: Sequence[AtomLiteral], ways: int = 1) -> i
         return table.together(literals, ways)
     except TooLarge:
         return 0
+
+
+def is_finite(model: Model) -> bool:
+    """Whether small compiled instances show all kinds of behaviour, and there is a C compiler."""
+    others = model.quorums or model.tasks or model.positions or model.sorts_of(SetSort)
+    return not (others or has_computed_values(model)) and library() is not None

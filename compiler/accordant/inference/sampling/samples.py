@@ -126,6 +126,10 @@ class States(ABC):
     def joined(self, others: Self) -> Self:
         """Return these states and others of the same instance."""
 
+    @abstractmethod
+    def structure(self, number: int) -> Structure:
+        """Return one state as the evaluator has it."""
+
 
 def initial_states(model: Model, scope: Scope, seed: int, native: bool = True) -> States:
     """Return initial states of an instance. `native`: whether to compile it, if possible.
@@ -362,6 +366,9 @@ class _Packed(States):
     def joined(self, others: Self) -> Self:
         return type(self)(self._roamer, self._states + others._states)
 
+    def structure(self, number: int) -> Structure:
+        return self._roamer.layout.unpack(int.from_bytes(self.chosen([number])._states, "little"))
+
     def sample(self, symbols: Collection[Symbol] | None = None) -> Sample:
         layout = self._roamer.layout
         wanted = layout.model.symbols if symbols is None else symbols
@@ -428,6 +435,9 @@ class _Evaluated(States):
 
     def joined(self, others: Self) -> Self:
         return type(self)(self._model, [*self._states, *others._states])
+
+    def structure(self, number: int) -> Structure:
+        return self._states[number]
 
     def sample(self, symbols: Collection[Symbol] | None = None) -> Sample:
         wanted = self._model.symbols if symbols is None else symbols

@@ -157,6 +157,18 @@ def long_runs(model: Model, scope: Scope) -> list[Scope]:
     ]
 
 
+def many_values(model: Model, scope: Scope) -> list[Scope]:
+    """Return instances with many ordered values: one with more nodes, and a longer one."""
+
+    def size(nodes: int, declaration: DeclaredSort) -> int:
+        if isinstance(declaration, OrderedSort):
+            return 5 - nodes if declaration.sort in model.counters else ON_LINKS + 3 - 2 * nodes
+        known = scope.size(declaration.sort.name)
+        return known + nodes if isinstance(declaration, RoleSort) else max(1, known - nodes)
+
+    return [_scope(model, partial(size, nodes)) or scope for nodes in (1, 0)]
+
+
 def greater(model: Model, scope: Scope) -> Iterator[Scope]:
     """Yield instances with one more element of a sort, then with one more of each."""
     most = Sizes(role=_LARGEST, opaque=3, ordered=_LONGEST, set=3)

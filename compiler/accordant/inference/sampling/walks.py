@@ -28,7 +28,7 @@ from accordant.inference.sampling.query import Query
 from accordant.inference.sampling.sets import set_content
 from accordant.inference.shapes import cases_of, has_variant
 from accordant.model.formulas.forms import replace
-from accordant.model.sorts import IntegerSort, ListSort, SetSort
+from accordant.model.sorts import IntegerSort, ListSort, OpaqueSort, SetSort
 from accordant.model.system import (
     Action,
     Crashed,
@@ -84,13 +84,18 @@ _PLACES = (2, 8, 64, 1 << 62)
 _RARER: Mapping[type, int] = {Crashed: 8, Ticked: 3}
 """How much less often than others some steps are taken."""
 
+_COUNTED = 8
+"""The values of a counter in an enlarged instance."""
 
 _LONGEST = 200
 """A walk ends when a list is longer; a step may double it."""
 
 
 class Walks(Walker):
-    """Random executions. `broken` are the claims of the spec that one of them has violated."""
+    """Random executions. `broken` are the claims of the spec that one of them has violated.
+
+    With `varied`, there are two values of each opaque type, and counters go further.
+    """
 
     def __init__(
         self,
@@ -98,10 +103,12 @@ class Walks(Walker):
         scope: Scope,
         literals: Sequence[int],
         seed: int,
+        *,
+        varied: bool = False,
     ) -> None:
         self._sent_sets = {action.name: [*_sent_sets(model, action)] for action in model.actions}
         self.broken: set[str] = set()
-        hidden = {*ghosts(model)}
+        hidden = {s for s in ghosts(model) if s.is_history or not varied}
         actions = tuple(_with_effect(action, hidden) for action in model.actions)
         if any(self._sent_sets.values()):
             actions = tuple(_with_any_sets(model, action) for action in actions)
@@ -115,18 +122,22 @@ class Walks(Walker):
         self._lists = [s for s in model.symbols if s.result in lists]
         integers = (s for s in model.symbols if s.result == INT)
         self._amounts = [s for s in integers if s.kind not in ("clock", "start")] + self._lists
-        instances = sizes.samples(model, scope)
+        instances = [
+            _enlarged(model, one) if varied else one for one in sizes.samples(model, scope)
+        ]
         scopes = (other for one in instances for other in (one, *self._varied(one)))
         self._starts = [some for one in dict.fromkeys(scopes) if (some := self._initial(one))]
 
-    def states(self, walks: int, deadline: Deadline) -> list[Structure]:
+    def states(
+        self, walks: int, deadline: Deadline, lengths: Sequence[int] = _STEPS
+    ) -> list[Structure]:
         """Return states from some `walks`, or from fewer if they take much work."""
         found: list[Structure] = []
         deadline = deadline.after_work(_MOST_WORK)
         for _ in range(walks if self._starts else 0):
             start = self._rng.choice(self._rng.choice(self._starts))
             start = self._with_clocks(self._with_constants(start))
-            visited = [*self._run(start)]
+            visited = [*self._run(start, lengths)]
             kept = sorted(self._rng.sample(range(len(visited)), min(_KEPT, len(visited))))
             for state in (start, *map(visited.__getitem__, kept)):
                 found.append(state)
@@ -188,13 +199,13 @@ class Walks(Walker):
             )
         return [*starts(self.model, known, dict(scope.parameters))]
 
-    def _run(self, start: Structure) -> Iterator[Structure]:
+    def _run(self, start: Structure, lengths: Sequence[int]) -> Iterator[Structure]:
         """Yield the states of one walk. Each walk favours other actions."""
         rng, actions = self._rng, self.model.actions
         weights = [
             (0.1 + rng.random()) ** 2 / _RARER.get(type(action.trigger), 1) for action in actions
         ]
-        length = rng.choice(_STEPS) if actions else 0
+        length = rng.choice(lengths) if actions else 0
         attempts = rng.choices(actions, weights, k=4 * length) if length else ()
         for _, state in islice(self._changes(start, map(_counted, attempts)), length):
             yield state
@@ -267,6 +278,15 @@ class Walks(Walker):
 def _counted(action: Action) -> Action:
     spend(4e-5)
     return action
+
+
+def _enlarged(model: Model, scope: Scope) -> Scope:
+    for name, size in scope.sizes:
+        if isinstance(declaration := model.sort(name), OpaqueSort):
+            scope = scope.resized(name, max(size, 2))
+        elif declaration.sort in model.counters:
+            scope = scope.resized(name, max(size, _COUNTED))
+    return scope
 
 
 def _input_variables(action: Action, computed: Collection[Sort]) -> list[Var]:

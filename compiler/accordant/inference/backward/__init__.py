@@ -1,0 +1,1 @@
+"""Backward reachability with approximations, as in Cubicle: lemmas from pre-images."""
