@@ -39,7 +39,7 @@ CLAIMS = {
     "tests/test_readme.py": {
         "README.md": "console",
         "docs/index.md": "console",
-        "docs/backend/billing.md": "console python=1",
+        "docs/backend/billing.md": "console",
         "docs/reference/runtime/generated-code.md": "console",
         "docs/backend/claims.md": "console",
         "docs/protocols/failed-proof.md": "console",
@@ -49,7 +49,7 @@ CLAIMS = {
         "docs/protocols/protocol-running.md": "python=1 sh=2 toml=1",
         "docs/protocols/protocol-testing.md": "console python=1 sh=3",
         "docs/quick-start.md": "console python=2 sh=1",
-        "docs/backend/running.md": "console python=4 sh=1",
+        "docs/backend/running.md": "console python=2 sh=1",
         "docs/backend/service-proofs.md": "console",
         "docs/backend/services.md": "console",
         "docs/backend/testing.md": "console python=1 sh=1",

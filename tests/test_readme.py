@@ -102,31 +102,7 @@ from app import app
 
 client = app.test_client()
 assert client.put("/orders/17/100").json == {"reserved": False}
-assert client.put("/deliveries/18/100").json == {"accepted": True}
-while not client.put("/orders/17/100").json["reserved"]:
-    pass
-"""
-USE_THE_ADAPTER = """
-import asyncio
-from accordant_runtime import start
-from generated import jobs
-
-class Provider:
-    charged = asyncio.Event()
-    async def charge(self, order, idempotency_key):
-        print("charged", order)
-        self.charged.set()
-
-async def main():
-    services = {"Database": "sqlite:///jobs.db", "Payments": Payments(Provider())}
-    async with (
-        start(jobs, role="Front", services=services) as front,
-        start(jobs, role="Worker", services=services),
-    ):
-        await front.call(jobs.Enqueue("order 17"), jobs.Queued, queue=True)
-        await Provider.charged.wait()
-
-asyncio.run(main())
+assert client.put("/orders/18/1").json == {"reserved": True}
 """
 
 
@@ -143,13 +119,6 @@ def run_the_shop(shell: Shell) -> None:
     (sweeper,) = blocks("docs/backend/running.md", "sh")
     shell.start(sweeper, '"started"').stop()
     shell.run(shlex.join(["python", "-c", PUT_AN_ORDER]))
-
-
-def use_the_adapter(shell: Shell) -> None:
-    """The adapter in running.md fits the job queue, which is proved on this one."""
-    shell.run("accordant build jobs.accord --unproved")
-    program = block("docs/backend/running.md", "python", "class Payments") + USE_THE_ADAPTER
-    assert "charged order 17" in shell.run(shlex.join(["python", "-c", program]))
 
 
 def run_on_real_services(shell: Shell) -> None:
@@ -199,7 +168,6 @@ BUILT_EARLIER = {
 AFTERWARDS: dict[str, Callable[[Shell], None]] = {
     QUICK_START: run_the_worker,
     FROM_CODE: run_the_regression_test,
-    "docs/backend/progress.md": use_the_adapter,
     "docs/backend/testing.md": try_the_shop,
     "docs/backend/running.md": run_the_shop,
     "docs/protocols/protocol-testing.md": try_the_lock,
@@ -296,8 +264,7 @@ def test_the_billing_service_is_proved_and_passes_its_tests(
     monkeypatch.chdir(tmp_path)
     spec = Path(shutil.copy(ROOT / "examples/billing.accord", tmp_path)).read_text()
     assert all(excerpt in spec for excerpt in blocks("docs/backend/billing.md", "accord"))
-    for item in ITEM.finditer(read("docs/backend/billing.md")):
-        change_a_file(item)
+    shutil.copy(ROOT / "tests/examples/billing_cases.py", "test_billing.py")
     result = accordant.verify("billing.accord", quick=True, jobs=1, timeout=600)
     assert result.claim("ledger_adds_up").status == "proved"
     assert result.ok

@@ -3,6 +3,12 @@
 asyncio gives a callback the context of whoever has scheduled it. A node batches the work of many
 callers, so it names the context wherever their work meets, and wherever it calls the user's code.
 
+- Adapters and answers to `ask` get a copy of the caller's variables, if `call` or `request` has
+  started their handler in this process. That also holds after a queue, a retry or an `await`.
+- A `where` predicate and a lock's `on_loss` see those of the code that gave them.
+- All other code sees none: that for timers, messages, recovery, submitted requests and remote
+  clients, factories, and the methods of applications and of replicated classes.
+
 See docs/backend/adapters.md#context-variables.
 """
 

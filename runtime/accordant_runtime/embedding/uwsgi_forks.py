@@ -3,6 +3,8 @@
 Its workers inherit whatever another thread holds at that moment: SQLite's record of a lock
 (services/engines/fork_guard.py), or even Python's interpreter lock. It also forks again whenever a
 worker ends. So no thread of a node may run in the process from which the workers are forked.
+
+Before version 2.0.27, uWSGI runs a node's threads only with `--enable-threads`.
 """
 
 from __future__ import annotations
