@@ -14,14 +14,12 @@ import msgspec
 class Fault(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """`edits` are a path, a text that the file has once, and its replacement.
 
-    `caught_by` is the id of a test that fails with the edits. If they undo a fix, `advisory` quotes
-    some words of its entry in docs/advisories.md.
+    `caught_by` is the id of a test that fails with the edits.
     """
 
     bug: str
     edits: tuple[tuple[str, str, str], ...]
     caught_by: str = ""
-    advisory: str = ""
 
 
 class Stale(Exception):

@@ -32,11 +32,6 @@ def test_an_incomplete_fault_is_named(tmp_path):
         faults(tmp_path)
 
 
-def test_the_advisories_have_what_the_faults_quote():
-    page = (ROOT / "docs/advisories.md").read_text("utf-8")
-    assert [name for name, fault in FAULTS.items() if fault.advisory not in page] == []
-
-
 def test_only_a_folder_that_catches_seeded_faults_has_moved_tests():
     catching = {lists.folder_of(fault.caught_by) for fault in FAULTS.values()}
     assert {lists.folder_of(test) for test in lists.moved()} <= catching

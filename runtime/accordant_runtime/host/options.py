@@ -130,10 +130,7 @@ class Options:
     accept_unclear: bool = False
     """Use a service even if it is unclear whether its database is a copy."""
     scan_keys: bool = False
-    """Scan even large services again for keys that nodes of 0.6.0 or earlier have written.
-
-    See docs/advisories.md.
-    """
+    """Scan even large services again for keys that nodes of 0.6.0 or earlier have written."""
 
 
 DEFAULT_OPTIONS: Final = Options()
