@@ -82,7 +82,7 @@ def test_every_room_is_on_the_map() -> None:
     assert {room(name) for name in NAMES} == set(MAY_IMPORT)
 
 
-@pytest.mark.parametrize("page", ["ARCHITECTURE.md", "CONTRIBUTING.md", "docs/internals.md"])
+@pytest.mark.parametrize("page", ["ARCHITECTURE.md", "CONTRIBUTING.md"])
 def test_the_map_names_files_that_are_there(page: str) -> None:
     text = (ROOT / page).read_text("utf-8")
     files = {"/" + str(path.relative_to(ROOT)) for path in tracked()}

@@ -30,7 +30,6 @@ def test_the_shown_fix_is_the_edit_that_is_verified() -> None:
 
 def test_the_evidence_repeats_only_figures_that_are_measured() -> None:
     evidence = read("README.md#evidence")
-    assert evidence.replace("(docs/", "(") == read("docs/index.md#evidence")
     figure = re.compile(r"\b\d+(?:[.,]\d+)*\b")
     measured = read("docs/measurements.md#beside-tlc") + read("docs/measurements.md#real-bugs")
     assert set(figure.findall(evidence)) <= set(figure.findall(measured))

@@ -1,7 +1,7 @@
 // Sphinx's own weights, but a matching heading comes first, and pages for contributors come last.
 var Scorer = {
   score: ([page, , anchor, , score]) => {
-    const forContributors = /^(internals|repository\/(ARCHITECTURE|CONTRIBUTING))$/.test(page);
+    const forContributors = /^repository\/(ARCHITECTURE|CONTRIBUTING)$/.test(page);
     return score + (anchor ? 10 : 0) - (forContributors ? 20 : 0);
   },
   objNameMatch: 11,
