@@ -98,3 +98,11 @@ def test_advice_compiles(wrong: str, advice: str, right: str) -> None:
     (diagnostic,) = raised.value.diagnostics
     assert advice in (diagnostic.help or "")
     assert compiled_text(HEAD + right).roles
+
+
+def test_always_before_a_parenthesis_needs_a_space() -> None:
+    handler = "    on request Go(a, h): x := a\n"
+    text = f"{HEAD}{ROLE}{handler}eventually e: true leads to always(true)\n"
+    with pytest.raises(SpecError, match="leave a space"):
+        compiled_text(text)
+    assert compiled_text(text.replace("always(", "always (")).roles

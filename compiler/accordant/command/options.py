@@ -140,10 +140,10 @@ def _pipeline_options(commands: argparse._SubParsersAction[Parser]) -> None:
         "verify",
         help="prove the claims of a spec for any number of nodes, or show a counterexample",
         description=(
-            "Prove the claims of a spec for any number of nodes, or print a counterexample. "
-            "Scenarios, and liveness claims that have no proof, are model checked in small "
-            "instances. Exit code 0: all claims pass; 1: a claim fails; 2: invalid input; 3: "
-            "unknown; 4: the spec has no claims."
+            "Prove safety properties and inductive invariants for any number of nodes with an SMT "
+            "solver, or print a counterexample. Scenarios, and liveness claims without a proof, "
+            "are model checked in small instances. Exit code 0: all claims pass; 1: a claim fails; "
+            "2: invalid input; 3: unknown; 4: the spec has no claims."
         ),
         kinds=[settings.VerifySettings],
         html=True,

@@ -294,7 +294,8 @@ class Expressions(Context):
                 Code.CANNOT_INFER_TYPE,
                 f"`{name}` is a value of several {'enums' if only_enums else 'types'}",
                 node.span,
-                "use it where the type is known, such as in a comparison with a variable",
+                "use it where the type is known, such as in a comparison with a variable, or after "
+                "`let NAME: TYPE =`",
                 tuple(Label(owner.name.span, "one of them") for owner in owners),
             )
         type_ = self.symbols.types.named(owners[0].name)
@@ -452,7 +453,7 @@ class Expressions(Context):
             f"can't infer the type of {what} here",
             node.span,
             f"{what} is {category}; use it where a type is known, such as in a comparison with a "
-            "variable",
+            "variable, or after `let NAME: TYPE =`",
         )
 
     # --- values ---

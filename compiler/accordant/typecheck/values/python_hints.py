@@ -14,6 +14,7 @@ SIZE_WORDS: Final = ("size", "len", "length", "count", "cardinality", "card")
 FUNCTIONS: Final = {
     "sorted": "there is no sorting: take `min(s)` or `max(s, key=lambda x: …)`, or keep the list "
     "in order with `[e for e in xs where e <= x] + [x] + [e for e in xs where e > x]`",
+    "always": "after `leads to`, leave a space before the parenthesis: `always (…)`",
     "reversed": "write `[xs[len(xs) - 1 - i] for i in range(len(xs))]`",
     "zip": "iterate over the indexes: `(xs[i], ys[i]) for i in range(min(len(xs), len(ys)))`",
     "enumerate": "`enumerate` follows a pair of names: `for (i, x) in enumerate(xs)`",
