@@ -183,21 +183,11 @@ def test_the_console_sessions_are_current(session: str, monkeypatch: pytest.Monk
 
 
 def test_the_inferred_invariant_that_is_shown_holds() -> None:
-    invariant, _ = blocks_of("reference/specs/verifying.md", "accord")
+    (invariant,) = blocks_of("reference/specs/verifying.md", "accord")
     spec = (ROOT / "specs/two_phase_commit.accord").read_text("utf-8")
     Path("extended.accord").write_text(f"{spec}\n{invariant}", "utf-8")
     name = invariant.split()[1].rstrip(":")
     assert run("verify", "extended.accord", "--only", name).code == 0
-
-
-@pytest.mark.parametrize(("name", "shown"), [("bank", slice(2)), ("quota", slice(2, 3))])
-def test_the_numeric_invariants_that_are_shown_hold(name, shown):
-    _, block = blocks_of("reference/specs/verifying.md", "accord")
-    invariants = block.split("\n\n")[shown]
-    spec = (ROOT / f"tests/inference/integers/{name}.accord").read_text("utf-8")
-    Path("extended.accord").write_text("\n".join([spec, *invariants, ""]), "utf-8")
-    only = [f"--only={invariant.split()[1].rstrip(':')}" for invariant in invariants]
-    assert run("verify", "extended.accord", *only).code == 0
 
 
 @pytest.mark.slow

@@ -186,7 +186,7 @@ def test_a_cached_result_depends_on_the_old_version() -> None:
 def test_a_broken_new_version_is_reported_alone() -> None:
     result = check(specs.ELECTION, specs.FORGETFUL)
     assert result.claim("one_leader").status == "refuted"
-    assert result.text.endswith("The upgrade was not checked.\n")
+    assert result.text.splitlines()[-2] == "The upgrade was not checked."
 
 
 @pytest.mark.ci

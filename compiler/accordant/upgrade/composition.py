@@ -15,6 +15,9 @@ Why it is sound: every run of a real cluster is an execution of the composed mod
   assigned, or reset. A node that first starts in the new version has the flag from the beginning.
 - *Stops.* After the stop no old node takes a step, and before it no new one does. A message on
   lossy links does not survive the stop, so its history may be forgotten; durable links keep theirs.
+- *Ghosts.* Old code leaves a new ghost unchanged, unless its handler or operation differs in ghost
+  code alone; in a full stop, only operations are merged. It never updates a ghost that `on upgrade`
+  assigns. A history keeps the events of the old version if its name and type stay.
 - *Services and tasks.* See `services`.
 - *Assumptions.* Those on parameters and constants are both versions', since the cluster has to meet
   both. Whatever else differs in what is assumed is refused: see `conflicts`.

@@ -131,7 +131,8 @@ def verify_lines(document: Verification, details: bool = False, width: int = WID
         )
     if upgrade is not None:
         lines += (*[""] * upgrade.declared, *upgrade_lines(document, upgrade, details, width))
-    lines += ["The upgrade was not checked."] * document.upgrade_skipped
+    if document.upgrade_skipped:
+        lines.insert(-1, "The upgrade was not checked.")
     if (check := document.check) is not None:
         *lines, last = lines
         gap = [lines.pop()] if lines[-1:] == [""] else []
