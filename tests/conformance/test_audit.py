@@ -169,7 +169,7 @@ def test_random_rows_get_the_verdicts_of_the_reference_evaluator():
 def test_values_that_no_search_can_list_make_a_claim_unknown():
     claims = {
         "forall v: Version: exists w: Version: v < w and w not in Db.used": "Version that",
-        "forall r: Rank: r in Db.ranks": "Rank that are in no row",
+        "forall r: Rank: r in Db.ranks": "Rank that are in no row; state it about stored values",
         "forall k: Key: k in Db.owner implies exists w: Web: Db.owner[k] != some w": "Web that are",
         "forall k: Key, w: Web: k in Db.owner implies Db.owner[k] = some w": "no further nodes",
         "forall v: Version: colour(v) = Light or Db.total = 0": "Version that",

@@ -237,7 +237,7 @@ def test_the_durable_variables_of_nodes_are_not_assumed_to_be_empty(tmp_path):
     path, _, url = counted(tmp_path, text)
     result = audit(path, Db=url)
     assert (result.data["proof"], result.exit_code) == ("proved", 3)
-    assert "`Web.done`, which was not read" in reason(result, "kept")
+    assert "`Web.done`, which was not read; the audit reads only" in reason(result, "kept")
 
 
 def test_a_stored_time_is_compared_with_the_present(tmp_path):

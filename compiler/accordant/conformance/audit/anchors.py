@@ -136,4 +136,5 @@ class Anchors:
 
 def _endless(sorts: AbstractSet[Sort]) -> Unevaluable:
     name = min(sort.name for sort in sorts).removesuffix(" value")
-    return Unevaluable(f"depends on values of {name} that are in no row")
+    advice = "state it about stored values"
+    return Unevaluable(f"depends on values of {name} that are in no row; {advice}")

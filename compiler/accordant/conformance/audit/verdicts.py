@@ -139,7 +139,8 @@ class Judge:
         if not reads:
             return Verdict("reads no row")
         if unread := reads - self._tables.of.keys():
-            raise Unevaluable(f"depends on {_names(unread)}, which was not read")
+            advice = "the audit reads only the services that you name"
+            raise Unevaluable(f"depends on {_names(unread)}, which was not read; {advice}")
         assumed = {s for s in symbols_of(written.body) if s.mutable and s not in self._tables.of}
         doubt = f"fails unless it is explained by {_names(assumed)}, which no row has"
         verdict = self._in_parts(clause, reads, doubt if assumed else "")
@@ -198,7 +199,8 @@ class Judge:
         if offences:
             return Verdict("unknown" if doubt else "broken", doubt, offences, is_searched=True)
         if limits.misses:
-            reason = f"depends on values of {min(map(str, limits.misses))} that are in no row"
+            name = min(map(str, limits.misses))
+            reason = f"depends on values of {name} that are in no row; state it about stored values"
             return Verdict("unknown", reason, is_searched=True)
         return Verdict("holds", is_searched=True)
 
