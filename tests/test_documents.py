@@ -9,6 +9,7 @@ import re
 import shlex
 import subprocess
 from collections import Counter
+from importlib import import_module
 from pathlib import Path
 
 import pytest
@@ -24,7 +25,7 @@ from accordant_runtime import (
     write_history,
 )
 
-from tests.manual import PAGES, ROOT, block, blocks, fenced, headings, read, shell_in
+from tests.manual import PAGES, ROOT, blocks, fenced, headings, read, shell_in
 
 RUNNABLE = {
     *("sh", "console", "python", "toml", "yaml"),
@@ -90,7 +91,6 @@ CLAIMS = {
     "tests/embedding/test_submit.py": {"docs/backend/web-applications.md": "python=3"},
     "tests/embedding/test_servers.py": {"docs/backend/web-applications.md": "python=1"},
     "tests/embedding/test_database_urls.py": {"docs/backend/web-applications.md": "python=1"},
-    "tests/emit/test_documentation.py": {"docs/reference/runtime/generated-code.md": "python=1"},
     "tests/examples/test_documentation.py": {"docs/protocols/embedding.md#examples": "console"},
     "tests/examples/test_sharded_store.py": {"docs/products/sharding.md": "console"},
     "tests/sharded/test_copies.py": {"docs/operators/copies.md": "console"},
@@ -184,14 +184,17 @@ def test_a_recorded_history_is_checked_and_drawn(tmp_path: Path) -> None:
     assert "<svg" in draw_history(verdict.window, verdict.part)
 
 
+def example_in(module: str) -> str:
+    """Return the indented lines of a module's docstring."""
+    return "".join(re.findall(r"(?m)^ {4}(.*\n)", import_module(module).__doc__ or ""))
+
+
 def test_the_examples_of_formats_can_be_read(tmp_path: Path) -> None:
     history = tmp_path / "history.jsonl"
-    history.write_text(
-        block("docs/reference/tools/file-formats.md", "json", "accordant history"), "utf-8"
-    )
-    assert [operation.name for operation in read_history(history)] == ["set", "get"]
-    schedule = block("docs/reference/tools/file-formats.md", "json", '"steps"')
-    assert len(load_schedule(load_module(ROOT / "generated/paxos.py"), schedule).steps) == 5
+    history.write_text(example_in("accordant_runtime.history.operation"), "utf-8")
+    assert [operation.name for operation in read_history(history)] == ["get"]
+    schedule = example_in("accordant_runtime.schedule")
+    assert len(load_schedule(load_module(ROOT / "generated/paxos.py"), schedule).steps) == 6
 
 
 LINK = re.compile(r"\]\(([^)\s]+)\)")

@@ -3,6 +3,25 @@
 A generated module imports nothing of ours and knows nothing of this file; the classes here
 are structural types that say what a driver may expect of it. What a module does is pure: a
 step takes an event and returns the effects as data, or None if the event is ignored.
+tests/emit/test_documentation.py has a driver of a few lines. A complete one follows these rules:
+
+- It gives all nodes the same `Cluster`, checks `broken_assumptions`, and with clocks passes `now`.
+- It carries out no other effect before `Persist` has succeeded, or a crash could make the node
+  forget a promise that it has sent.
+- It stores outputs, and `fifo` and `reliable` messages, in the same transaction. The receiver
+  stores that it has consumed such a message, even if its step returns None. After a crash, an
+  output is delivered again until the application has processed it.
+- With clocks, it never fires a timer before `now + low`.
+- After an `Ask`, it takes the step again with all answers so far, each under the effect's `key` if
+  that has one (`ANSWER_KEYS`), and otherwise under the question's name. calls.py covers services.
+- It keeps the latest `Write` for each variable and keys, exactly: `True` must not come back as `1`.
+  A list has `(entry,)` or `()` at each position, and consists of the entries in ascending order.
+- After a crash, it passes those writes to the role's constructor, and `recover` is the next step.
+  A role in `PAUSES` instead resumes with its timers, and one in `GIVEN_UP` is never restarted.
+
+An opaque value is hashable, is not None, equals itself, and has a `repr` of its own that is the
+same in every run. The timer `retry` has the class `RetryTimer`, the question `can_commit` has
+`CanCommit`, and the states of `Proposer` are `ProposerState`.
 
 A generated module describes itself for drivers. Tables about optional features are present only if
 the spec uses them. `TYPES`, `LINKS`, `CLOCK_DRIFT`, `TIME_BOUNDS`, `FIXED_ROLES`,

@@ -46,7 +46,9 @@ class HistoryCheck(Document, frozen=True, kw_only=True, tag="check-history"):
       `indeterminate` those whose outcome is unknown.
     - `window` is the part of the history that shows a violation. `saved` is the file with its
       drawing, if that was saved.
-    - `reason` says why the status is `unknown`.
+    - `reason` says why the status is `unknown`: `empty` (no operation has a result), `vacuous` (the
+      initial state gives every result), `cut` (only a last line that may be truncated is
+      unexplained), or the limit `search` or `time`.
     - `notes` says what the check left out or assumed.
     """
 
@@ -87,7 +89,11 @@ class AdapterCheck(Document, frozen=True, kw_only=True, tag="check-adapter"):
     - `start_read` says whether the service's state was read before the test. If not, the check
       assumed the initial state.
     - `clock` says whether the service reads `now`.
-    - `reason` says why the status is `unknown`.
+    - `reason` says why the status is `unknown`: `sequential` (too few calls overlapped),
+      `unanswered` (too few were answered), `unread` (reading the state or outputs failed), `relay`
+      (no call went through it), `leftovers` (of failed first calls, which could not be read),
+      `schedule` (no call reached its point), the limit `search` or `time`, or a limit of the check
+      itself: `start`, `silent`, `clock` or `assert`.
     - `history` shows a violation: calls whose answers no order explains.
     - `unseen` lists the operations whose effect was not tested. The answers would also be valid if
       such an operation did nothing.

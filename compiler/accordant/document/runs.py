@@ -369,7 +369,9 @@ class TraceCheck(Document, frozen=True, kw_only=True, tag="check-trace"):
     - `incarnations` counts the starts and restarts of nodes.
     - `place` is the step that deviates, and `nearest` the model's action that comes closest to it.
     - `reason` and `explanation` say why the status is `unknown`, and `total` then counts all steps.
-      If no order of the steps satisfies some assumptions, `assumed` has their lines.
+      The reason is `time`, `empty` (no steps), `gap` (a node ran without a trace), `history` (too
+      many operations overlap), `service` (its calls cannot be validated) or `order`: no order of
+      the steps satisfies the assumptions whose lines are in `assumed`.
     - `unchecked` lists the spec's bounds on time, which a trace cannot confirm.
     - `calls` counts the calls to each service.
     - `unread` lists the services whose final state cannot be read.

@@ -1,7 +1,7 @@
 """Checked tree to readable, standalone Python.
 
 `emit` is a function from a checked protocol to the text of a module;
-docs/reference/runtime/generated-code.md says what such a module looks like and how it is driven.
+accordant_runtime/contract.py says what such a module looks like and how it is driven.
 The text is formatted as it is written: nothing here runs a formatter, reads a file or a clock, or
 depends on the order of hashes.
 

@@ -5,6 +5,12 @@ time of response: it may take effect at any time after its invocation, or never.
 JSON lines: a header, one object an operation in any order, and an end that counts them, so
 that a file that lost its tail is not mistaken for a whole history. (An operation left out can
 make a right history look wrong: its effect is seen, and nobody asked for it.)
+
+    {"format": "accordant history", "version": 1, "unit": "ns"}
+    {"client": "c", "operation": "get", "arguments": [], "invoked": 1, "responded": 2, "result": 7}
+    {"end": 1}
+
+Operations with equal times are concurrent, except that those of one client keep their order.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """A concrete variable as a store sees it: by place.
 
-The format is that of docs/reference/runtime/generated-code.md.
+The format is that of accordant_runtime/contract.py.
 """
 
 from __future__ import annotations
