@@ -110,7 +110,7 @@ def main() -> None:
         for size in options.sizes:
             start = time.process_time()
             model = compile_source(Source("big.accord", spec(kind, size))).model
-            report = decide_claims(model, VerifyOptions(timeout=options.timeout))
+            report = decide_claims(model, VerifyOptions(timeout=options.timeout, search=False))
             seconds = f"{time.process_time() - start:.1f}"
             row = (kind, size, *sizes(model), seconds, report.status)
             print(f"| {' | '.join(map(str, row))} |", flush=True)

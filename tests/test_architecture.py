@@ -195,7 +195,7 @@ def test_the_engines_of_a_proof_import_no_wording() -> None:
     deciding = [
         proof / f"{name}.py" for name in ("claims", "induction", "extended_proof", "unfinished")
     ]
-    deciding += (path for path in proof.glob("stages/*.py") if path.stem != "of_upgrade")
+    deciding += proof.glob("stages/*.py")
     wording = re.compile(r"from accordant\.(describe|report)\b")
     assert [path.name for path in deciding if wording.search(path.read_text("utf-8"))] == []
 

@@ -18,7 +18,7 @@ from accordant.modelcheck.liveness import probe
 from accordant.modelcheck.novelty.stalls import Candidate
 from accordant.modelcheck.portfolio import Search
 from accordant.native.build import NoCompiler, compiler
-from accordant.pipeline.proof.claims import VerifyOptions, decide_claims
+from accordant.pipeline.proof.claims import VerifyOptions
 from accordant.pipeline.proof.exercised import exercised
 from accordant.verdict import DeepBound, Inferred, Possible
 from msgspec.structs import replace
@@ -26,6 +26,7 @@ from msgspec.structs import replace
 from tests.command.running import ROOT, run
 from tests.command.test_unearned import written
 from tests.compiling import model_of
+from tests.deciding import decide_claims
 
 pytestmark = [pytest.mark.ci, pytest.mark.skipif(compiler() is None, reason="needs a C compiler")]
 

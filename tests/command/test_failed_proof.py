@@ -12,13 +12,14 @@ import pytest
 from accordant.frontend import compile_file
 from accordant.inference.find import Found
 from accordant.pipeline.proof import unfinished as inferred
-from accordant.pipeline.proof.claims import VerifyOptions, decide_claims
+from accordant.pipeline.proof.claims import VerifyOptions
 from accordant.pipeline.proof.declarations import extended
 from accordant.prove.lemmas.declaration import Declaration
 from accordant.verdict import Cause, Explored, NotReached, Refuted, Skipped, Unknown
 from msgspec.structs import replace
 
 from tests.command.running import LOCKSTEP, ONCE, run, text_report
+from tests.deciding import decide_claims
 from tests.inference.specimens import REGISTRATION
 
 pytestmark = pytest.mark.usefixtures("without_derived_lemmas")

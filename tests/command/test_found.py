@@ -97,11 +97,9 @@ def test_liveness_gets_only_a_first_look_before_inference(
         return PossibilityResult(claim, Unknown(f"look {len(given)}"))
 
     monkeypatch.setattr("accordant.modelcheck.liveness.possible.decide", decide)
-    if not is_inferred:
-        monkeypatch.setattr("accordant.pipeline.proof.stages.inference._attempts", lambda *_: None)
     text = f"{REGISTRATION}\npossible served: exists a: Applicant: a.handles != {{}}\n"
     one, options = compile_file(written(tmp_path, text)), VerifyOptions(timeout=3000.0)
-    report = run_stages(one, options, inference=300.0)
+    report = run_stages(one, options, inference=300.0 * is_inferred)
     assert given == [10.0, 120.0]
     assert [result.verdict for result in report.possibilities] == [Unknown("look 2")]
     assert all(result.status == "proved" for result in report.properties) == is_inferred

@@ -9,13 +9,13 @@ import pytest
 from accordant.frontend import compile_file
 from accordant.inference.find import Found, Options, find
 from accordant.inference.patience import STALLED
-from accordant.options.stages import Stage
 from accordant.pipeline.proof import unfinished
 from accordant.pipeline.proof.declarations import extended
-from accordant.pipeline.proof.stages import budget, inference
+from accordant.pipeline.proof.stages import inference
 from accordant.prove.lemmas.declaration import Declaration
 
 from tests.inference.derived.specs import INTERFERENCE
+from tests.slow_machine import slow_while
 
 SHOP = """protocol Shop
 request Buy(n: int)
@@ -147,7 +147,7 @@ def test_a_long_list_of_lemmas_is_whole_only_with_details(monkeypatch):
 
 
 def test_a_selection_that_runs_out_of_time_asks_for_time(monkeypatch):
-    monkeypatch.setitem(budget._SHARES, Stage.DERIVED, 0.0)
+    slow_while(monkeypatch, "deriving lemmas", 250)
     spec = written(SHOP)
     result = accordant.verify(spec, infer=False, search=0.1, jobs=1, cache=False)
     failure = result.data["failure"]

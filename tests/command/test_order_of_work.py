@@ -3,7 +3,6 @@
 import tomllib
 from dataclasses import dataclass
 from pathlib import Path
-from types import SimpleNamespace
 
 import accordant
 import pytest
@@ -11,14 +10,10 @@ from accordant.cache import Cache
 from accordant.frontend import compile_file
 from accordant.inference import find, patience
 from accordant.options.settings import VerifySettings
-from accordant.pipeline.proof.claims import VerifyOptions
 from accordant.pipeline.proof.finishing import infer_seconds
 from accordant.pipeline.proof.stages import (
-    budget,
     guesses,
-    inference,
     last_run,
-    selection,
 )
 from accordant.prove.lemmas.declaration import Declaration
 
@@ -52,26 +47,26 @@ def forbidden(*arguments, **keywords):
     pytest.fail("this work is not needed")
 
 
-def forbid_searches_for_lemmas(monkeypatch):
-    monkeypatch.setattr(inference, "_find", forbidden)
-    monkeypatch.setattr(selection, "select", forbidden)
+def work_on(verify, text):
+    """Return the verdict on a text, and whether it has needed a search for lemmas."""
+    shown = []
+    status = verify(text, progress=lambda done, total, message: shown.append(message)).status
+    return status, any(one.startswith(("inferring", "deriving")) for one in shown)
 
 
 @pytest.mark.parametrize(
     "edited", [GUARDED, ELECTION.replace("voted", "chosen")], ids=["guard", "new name"]
 )
-def test_an_edit_keeps_the_lemmas(verify, monkeypatch, edited):
-    verify(ELECTION)
-    forbid_searches_for_lemmas(monkeypatch)
-    assert verify(edited).status == "proved"
+def test_an_edit_keeps_the_lemmas(verify, edited):
+    assert work_on(verify, ELECTION) == ("proved", True)
+    assert work_on(verify, edited) == ("proved", False)
 
 
 @pytest.mark.ci
-def test_a_shallow_bug_comes_before_any_lemma_and_its_fix_has_the_old_ones(verify, monkeypatch):
+def test_a_shallow_bug_comes_before_any_lemma_and_its_fix_has_the_old_ones(verify):
     verify(ELECTION)
-    forbid_searches_for_lemmas(monkeypatch)
-    assert verify(ELECTION.replace("durable ", "")).status == "refuted"
-    assert verify(GUARDED).status == "proved"
+    assert work_on(verify, ELECTION.replace("durable ", "")) == ("refuted", False)
+    assert work_on(verify, GUARDED) == ("proved", False)
 
 
 @pytest.mark.ci
@@ -81,12 +76,6 @@ def test_a_new_claim_that_is_open_leaves_the_old_one_proved(verify, monkeypatch)
     result = verify(ELECTION + ASKED, quick=True)
     verdicts = {claim["name"]: claim["status"] for claim in result.data["properties"]}
     assert (verdicts["one_leader"], verdicts["asked"]) == ("proved", "unknown")
-
-
-@pytest.mark.ci
-def test_a_proof_that_has_no_time_left_for_inference_says_so(verify, monkeypatch):
-    monkeypatch.setattr(budget.Budget, "unreserved_seconds", lambda self: 0.5)
-    assert "time ran out" in verify(ELECTION).text
 
 
 @pytest.mark.ci
@@ -233,26 +222,12 @@ def test_a_stalled_proof_stops_both_searches_and_says_so(verify, monkeypatch):
     assert "nothing had improved for a while" in result.text
 
 
-@pytest.mark.parametrize(("work", "attempts"), [(1.0, 3), (10.0, 2), (20.0, 1)])
-def test_attempts_with_other_seeds_share_one_patience(monkeypatch, work, attempts):
-    seeds = []
-
-    def exhausted(one, options, *rest):
-        seeds.append(options.seed)
-        return find.Found((), False, "no candidates", exhausted=True, work=work)
-
-    monkeypatch.setattr(inference, "find_beside", exhausted)
-    search = SimpleNamespace(has_ended=False)
-    inference._attempts(None, VerifyOptions(timeout=300), search, None, 300, {"safe"}, False)
-    assert len(set(seeds)) == attempts
-
-
 @pytest.mark.ci
 @pytest.mark.usefixtures("without_derived_lemmas")
 def test_a_search_for_bugs_that_is_stopped_after_the_last_candidate_says_so(verify, monkeypatch):
     exhausted = find.Found((), False, "no candidates", exhausted=True)
     shorten_patience(monkeypatch)
-    monkeypatch.setattr(inference, "_attempts", lambda *_: exhausted)
+    monkeypatch.setattr("accordant.inference.portfolio.find", lambda *_: exhausted)
     result = verify(REGISTRATION, timeout=3000)
     assert "no candidates; nothing had improved for a while" in result.text
 

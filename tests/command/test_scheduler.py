@@ -9,10 +9,11 @@ from accordant.deadline import meter, spend
 from accordant.modelcheck.background import Beside, Question
 from accordant.modelcheck.shallow import first_look
 from accordant.options.stages import Stage
+from accordant.pipeline.proof.claims import decide_claims
 from accordant.pipeline.proof.stages import selection
-from accordant.pipeline.proof.stages.budget import Budget
-from accordant.pipeline.proof.stages.of_spec import ENGINES, first_state
+from accordant.pipeline.proof.stages.of_spec import ENGINES, final_report, first_state
 from accordant.pipeline.proof.stages.scheduler import Engine, ProofState, run
+from accordant.pipeline.proof.stages.state import with_answers
 from accordant.prove.effort import quick_round
 from accordant.prove.observer import NOBODY, Observer
 from accordant.prove.options import VerifyOptions
@@ -58,8 +59,7 @@ class CountingSearch:
 
 
 def state_with(search):
-    options = VerifyOptions()
-    return ProofState(options=options, observer=NOBODY, budget=Budget(options), search=search)
+    return ProofState(options=VerifyOptions(), observer=NOBODY, search=search)
 
 
 def working(units):
@@ -112,10 +112,25 @@ def test_a_verdict_that_was_passed_on_is_not_given_again():
         told.append(result.property.name)
         spend(100)
 
-    state = first_state(compile_text(WRONG), VerifyOptions(), Observer(verdict=tell))
-    verdicts = next(engine for engine in ENGINES if engine.stage is Stage.VERDICTS)
-    run([Engine(Stage.VERDICTS, verdicts.run, reports=True)], state)
-    assert (told, state.report.status) == (["caused"], "refuted")
+    text = WRONG.replace("safety", "safety holds: forall n: Node: n.begun or not n.begun\nsafety")
+    state = first_state(compile_text(text), VerifyOptions(vacuity=False), Observer(verdict=tell))
+    engines = [one for one in ENGINES if one.stage in (Stage.VERDICTS, Stage.SEARCH)]
+    run([replace(one, start=lambda _: 0.0) for one in engines], state)
+    assert (final_report(state).status, told) == ("refuted", ["holds", "caused"])
+
+
+@pytest.mark.parametrize("options", [{"infer": False}, {"only": "caused"}, {"quick": True}])
+def test_a_run_without_inference_has_the_same_search(tmp_path, options):
+    (path := tmp_path / "spec.accord").write_text(WRONG)
+    assert accordant.verify(path, jobs=1, cache=False, **options).status == "refuted"
+
+
+def test_a_violation_counts_in_a_model_to_which_a_lemma_has_added_a_history():
+    found = first_look(compile_text(WRONG).model, ["caused"])
+    lemma = "invariant asked: forall n: Node: n.begun implies requested Begin at n\n"
+    report = decide_claims(compile_text(WRONG + lemma).model, VerifyOptions(search=False))
+    assert report.model.symbols != compile_text(WRONG).model.symbols
+    assert with_answers(report, found).status == "refuted"
 
 
 def test_an_answer_that_comes_while_the_search_gets_a_new_question_ends_it():

@@ -8,11 +8,11 @@ from functools import partial
 import accordant
 import pytest
 from accordant.cache import Cache, RunCache
-from accordant.deadline import OutOfTime, budget, meter
+from accordant.deadline import budget, meter
 from accordant.document.proofs import Profile
 from accordant.frontend import compile_file
 from accordant.options.stages import Stage
-from accordant.pipeline.proof.stages import budget as budgets
+from accordant.pipeline.proof.stages import selection
 from accordant.pipeline.proof.stages.of_spec import ENGINES, first_state
 from accordant.pipeline.proof.stages.scheduler import run
 from accordant.pipeline.proof.stages.selection import select
@@ -24,9 +24,10 @@ from accordant.stopwatch import cpu_seconds
 from msgspec import convert
 
 from benchmarks.without import without
+from tests.command.running import LOCKSTEP
 from tests.compiling import ROOT, compile_text
+from tests.slow_machine import slow_while
 
-ELECTION = ROOT / "benchmarks/edits/election.accord"
 WIDE = ROOT / "tests/specs/wide"
 
 POSITIVE = """protocol Positive
@@ -67,12 +68,9 @@ def test_the_profile_has_the_stages_that_ran_in_their_order(tmp_path):
 def test_a_stage_that_overruns_the_limit_leaves_the_report_of_the_earlier_ones(
     tmp_path, monkeypatch
 ):
-    def overrun(*arguments):
-        raise OutOfTime
-
-    monkeypatch.setattr("accordant.pipeline.proof.stages.inference._infer", overrun)
-    result = verify(tmp_path, POSITIVE, skip=["derived-lemmas"], search=0.1)
-    assert "does not preserve never_negative" in result.text
+    slow_while(monkeypatch, "inferring invariants", 1000)
+    result = verify(tmp_path, LOCKSTEP, search=0.1)
+    assert "does not preserve in_step" in result.text
     assert "the time limit was reached" in result.text
     assert result.status == "unknown"
 
@@ -125,14 +123,14 @@ def test_a_selection_that_is_cut_short_shows_no_state(tmp_path, monkeypatch, att
 
 
 def test_a_derivation_that_is_cut_short_shows_no_state(tmp_path, monkeypatch):
-    monkeypatch.setitem(budgets._SHARES, Stage.DERIVED, 0.0)
+    slow_while(monkeypatch, "deriving lemmas", 250)
     result = verify(tmp_path, POSITIVE, quick=True, search=0.1)
     assert result.status == "unknown"
     assert not obligations(result, "refuted")
 
 
 def test_a_derivation_that_exceeds_its_work_is_reported(tmp_path, monkeypatch):
-    monkeypatch.setattr(budgets, "_DERIVATION", 0.0)
+    monkeypatch.setattr(selection, "_DERIVATION", 0.0)
     result = verify(tmp_path, POSITIVE, quick=True, search=0.1)
     assert "No lemmas were derived" in result.text
 
@@ -147,11 +145,11 @@ def test_the_profile_names_nothing_that_the_spec_lacks(tmp_path):
 
 
 @pytest.mark.ci
-def test_inference_that_is_cut_short_is_unknown(monkeypatch):
-    monkeypatch.setattr(budgets.Budget, "unreserved_seconds", lambda self: 0.5)
-    with without("derived-lemmas"):
-        result = accordant.verify(ELECTION, jobs=1, cache=False, search=0.1)
+def test_inference_that_is_cut_short_is_unknown(tmp_path, monkeypatch):
+    slow_while(monkeypatch, "inferring invariants", 280)
+    result = verify(tmp_path, LOCKSTEP, search=0.1)
     assert (result.status, result.exit_code) == ("unknown", 3)
+    assert "time ran out" in result.text
 
 
 def seconds_per_unit():
@@ -177,7 +175,6 @@ def test_no_stage_overruns_its_budget(monkeypatch, name):
     compiling = cpu_seconds() - begun
     options = VerifyOptions(search_seconds=2.0, counterexample_seconds=1.0)
     state = first_state(one, options, infer_seconds=600)
-    state.budget = replace(state.budget, infer_seconds=600)
 
     def measured(engine, state):
         work, begun = meter().done, cpu_seconds()

@@ -7,6 +7,7 @@ import signal
 import socket
 import subprocess
 import sys
+import time
 from collections import deque
 from collections.abc import Iterator
 from contextlib import closing
@@ -18,6 +19,8 @@ from types import SimpleNamespace
 from typing import Any
 
 import pytest
+from accordant.deadline import spend
+from accordant.modelcheck import background
 from accordant.prove.request import Resources, Strategy
 from accordant.prove.solve import Answer, solve
 from accordant_common.workers import dask_cluster as machines
@@ -94,6 +97,24 @@ def test_commands_say_the_same(cluster: Any, work: Path) -> None:
         # How many seeds were begun before one was found to be wrong comes first, and may differ.
         found = [result.out[result.out.index("what_is_told_is_kept") :] for result in (here, there)]
         assert found[0] == found[1]
+
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("work")
+def test_the_workers_search_for_a_bug_too(cluster: Any, monkeypatch: pytest.MonkeyPatch) -> None:
+    def in_vain(question: Any, search: Any) -> Iterator[Any]:
+        while True:
+            time.sleep(0.05)
+            spend(0.05)
+            yield from ((name, search.not_reached(name)) for name in question.names)
+
+    monkeypatch.setattr(background, "answers", in_vain)
+    monkeypatch.setattr(background, "first_look", lambda *_: {})
+    there = ("--jobs", "1", "--no-cache", "--workers", "dask://{}:{}".format(*address(cluster)))
+    result = run("verify", "forgetful.accord", *there)
+    assert (result.code, result.err) == (1, "")
+    assert "one_value is violated" in result.out
+    assert run("verify", "once.accord", *there).code == 0
 
 
 def refused(host: str, port: int) -> str:

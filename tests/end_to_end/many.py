@@ -35,7 +35,6 @@ from tests.end_to_end.test_pipeline import go_briefly, go_through
 THOROUGH = VerifyOptions(
     timeout=4.0,
     search_seconds=0.5,
-    claim_search_seconds=0.3,
     counterexample_seconds=0.2,
     instances=True,
 )

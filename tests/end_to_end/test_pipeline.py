@@ -13,12 +13,13 @@ from random import Random
 import pytest
 from accordant.cache import Cache
 from accordant.deadline import Deadline
-from accordant.pipeline.proof.claims import VerifyOptions, decide_claims
+from accordant.pipeline.proof.claims import VerifyOptions
 from accordant.prove.hypotheses.used_assumptions import work_of
 from accordant.prove.quorums.facts import prove_facts, usable
 from accordant.prove.solvers.prover import Prover, Theory
 from accordant.verdict import Obligation
 
+from tests.deciding import decide_claims
 from tests.end_to_end.compiling import build
 from tests.end_to_end.declarations import WITH_DATA, WITH_PATTERNS, WITH_SHORT_FORMS, WITH_THINGS
 from tests.end_to_end.runs import Observed, observe

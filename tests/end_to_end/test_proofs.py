@@ -19,11 +19,12 @@ from accordant.model.system import Model, Property
 from accordant.model.term import BOOL
 from accordant.modelcheck.replay import is_initial
 from accordant.modelcheck.replay import replay as take_again
-from accordant.pipeline.proof.claims import VerifyOptions, decide_claims
+from accordant.pipeline.proof.claims import VerifyOptions
 from accordant.pipeline.simulation.schedules import schedule_of
 from accordant.verdict import Reachable, Refuted, Report
 from accordant_runtime.simulation.replay import replay as run
 
+from tests.deciding import decide_claims
 from tests.end_to_end.compiling import Built, build
 from tests.end_to_end.specs import specs
 from tests.end_to_end.states import small_starts, updated

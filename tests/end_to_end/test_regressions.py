@@ -6,9 +6,10 @@ from pathlib import Path
 
 import accordant
 import pytest
-from accordant.pipeline.proof.claims import VerifyOptions, decide_claims
+from accordant.pipeline.proof.claims import VerifyOptions
 from accordant.verdict import Report
 
+from tests.deciding import decide_claims
 from tests.end_to_end.compiling import Built, build
 
 

@@ -13,7 +13,6 @@ from accordant.emit import emit
 from accordant.interpreter import Machine, search
 from accordant.pipeline.checks.interpreted import spec_of
 from accordant.pipeline.files.modules import module_of
-from accordant.pipeline.proof.claims import decide_claims
 from accordant.pipeline.upgrades.plan import Plan
 from accordant.pipeline.upgrades.records import recorded
 from accordant.upgrade import compose
@@ -25,6 +24,7 @@ from accordant_runtime.load import load
 
 from tests.command.running import run
 from tests.compiling import compile_text
+from tests.deciding import decide_claims
 from tests.manual import with_free_ports
 
 SHOP = """\

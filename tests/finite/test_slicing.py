@@ -11,10 +11,11 @@ from accordant.finite.evaluate import carrier, evaluate, table_rows
 from accordant.finite.slicing import slice_of
 from accordant.finite.steps.successors import apply
 from accordant.model.term import BOOL
-from accordant.pipeline.proof.claims import VerifyOptions, decide_claims
+from accordant.pipeline.proof.claims import VerifyOptions
 from accordant.verdict import Refuted
 
 from tests.compiling import compile_spec, compile_text
+from tests.deciding import decide_claims
 
 
 def failures(model):

@@ -10,12 +10,13 @@ from accordant.conformance import Monitor
 from accordant.model.sorts import SetSort
 from accordant.model.system import Model
 from accordant.modelcheck.portfolio import Search, SearchOptions
-from accordant.pipeline.proof.claims import VerifyOptions, decide_claims
+from accordant.pipeline.proof.claims import VerifyOptions
 from accordant.pipeline.simulation.schedules import schedule_of
 from accordant.verdict import PropertyResult, Reachable
 from accordant_runtime.schedule import dumps, loads
 from accordant_runtime.simulation.replay import replay
 
+from tests.deciding import decide_claims
 from tests.flawed.cases import CASES, SPECS, Case, compiled, module
 
 

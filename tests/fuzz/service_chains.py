@@ -249,7 +249,7 @@ def prove(chain, directory, counts):
         counts["chains without a composition"] += 1
         return
     attempt = QuickUpgrade(composed).decide(0)
-    failures = [note for note in attempt.notes if "natural" in note]
+    failures = [one for one in attempt.unproved if "natural" in one.name]
     assert attempt.proved or not failures, failures
     counts["proved chains" if attempt.proved else "chains that are not proved"] += 1
 

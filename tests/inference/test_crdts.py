@@ -9,11 +9,11 @@ from accordant.inference.numeric.templates import Templates
 from accordant.inference.sampling import sizes
 from accordant.inference.sampling.walks import Walks
 from accordant.model.sorts import SetSort
-from accordant.pipeline.proof.claims import decide_claims
 from accordant.pipeline.proof.declarations import extended
 
 from benchmarks.infer import bare
 from tests.compiling import ROOT
+from tests.deciding import decide_claims
 from tests.inference.patiently import CHECK, infer
 
 FOLDER = ROOT / "tests/inference/crdts"

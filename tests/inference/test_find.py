@@ -7,10 +7,11 @@ from accordant.deadline import OutOfTime
 from accordant.inference.find import Found, Options, find
 from accordant.inference.quorum_facts import missing_facts
 from accordant.inference.search.loop import Search, Stuck
-from accordant.pipeline.proof.claims import VerifyOptions, decide_claims
+from accordant.pipeline.proof.claims import VerifyOptions
 from msgspec.structs import replace
 
 from tests.compiling import compile_spec
+from tests.deciding import decide_claims
 from tests.inference.specimens import ALARM, GREEDY, REGISTRATION, TICKETS, TOKEN, registration
 
 

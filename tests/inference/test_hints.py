@@ -6,13 +6,13 @@ import pytest
 from accordant.cache import Cache
 from accordant.diagnostics import Source
 from accordant.frontend import compile_source
-from accordant.pipeline.proof.claims import decide_claims
 from accordant.pipeline.proof.declarations import extended
 from accordant.prove.lemmas.declaration import Declaration, text_of
 from accordant.prove.solvers.engines import Engines
 from accordant.verdict import Proved
 
 from tests.compiling import compile_spec
+from tests.deciding import decide_claims
 from tests.inference.patiently import CHECK, infer
 
 

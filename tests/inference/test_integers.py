@@ -24,10 +24,10 @@ from accordant.inference.printing.grouping import meanings
 from accordant.inference.sampling.walks import Walks
 from accordant.model.term import INT, Apply, Arithmetic, Sort, Sum, Symbol, Var, conjunction
 from accordant.model.validate import validate
-from accordant.pipeline.proof.claims import decide_claims
 from accordant.pipeline.proof.declarations import extended
 
 from tests.compiling import ROOT
+from tests.deciding import decide_claims
 from tests.end_to_end.declarations import WITH_INTEGERS
 from tests.end_to_end.specs import specs
 from tests.inference.patiently import CHECK, infer

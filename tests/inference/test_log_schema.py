@@ -18,12 +18,13 @@ from accordant.inference.sampling import sizes
 from accordant.inference.sampling.table import library
 from accordant.inference.search.cti_solver import StepSolver
 from accordant.inference.search.sparse import SparseTransition, wide_messages
-from accordant.pipeline.proof.claims import VerifyOptions, decide_claims
+from accordant.pipeline.proof.claims import VerifyOptions
 from accordant.pipeline.proof.declarations import extended
 from accordant.verdict import Obligation
 
 from benchmarks.infer import bare
 from tests.compiling import ROOT
+from tests.deciding import decide_claims
 
 pytestmark = pytest.mark.skipif(library() is None, reason="this search takes a C compiler")
 

@@ -21,11 +21,11 @@ from accordant.inference.sampling import sizes
 from accordant.inference.sampling.evidence import Evidence
 from accordant.inference.sampling.table import library
 from accordant.inference.search.cti_solver import StepSolver
-from accordant.pipeline.proof.claims import decide_claims
 from accordant.prove.lemmas.declaration import text_of
 
 from benchmarks.infer import bare, verdict
 from tests.compiling import ROOT, compile_spec
+from tests.deciding import decide_claims
 from tests.inference.patiently import CHECK, infer
 
 pytestmark = pytest.mark.skipif(library() is None, reason="this search takes a C compiler")

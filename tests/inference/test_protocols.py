@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 import pytest
-from accordant.pipeline.proof.claims import decide_claims
 from accordant.pipeline.proof.declarations import extended
 
 from benchmarks.infer import bare, verdict
 from tests.compiling import ROOT, compile_spec
+from tests.deciding import decide_claims
 from tests.inference.patiently import CHECK, infer
 
 QUICK = {

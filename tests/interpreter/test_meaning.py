@@ -7,9 +7,10 @@ from accordant.diagnostics import Source
 from accordant.frontend import compile_source
 from accordant.interpreter import Machine, Spec, search
 from accordant.pipeline.checks.interpreted import interpret, replay, spec_of
-from accordant.pipeline.proof.claims import decide_claims
 from accordant.prove.options import VerifyOptions
 from msgspec.structs import replace
+
+from tests.deciding import decide_claims
 
 ONE = "request Go(x: int)\nrole N single:\n"
 TWO = "request Go\nrole N:\n"

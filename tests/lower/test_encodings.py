@@ -19,12 +19,13 @@ from accordant.modelcheck.explicit.breadth_first import NativeVisit
 from accordant.modelcheck.explicit.exhaustive import ExploreOptions, begin, explore
 from accordant.modelcheck.instances.enumeration import growing_scopes
 from accordant.modelcheck.instances.scope import Scope
-from accordant.pipeline.proof.claims import VerifyOptions, decide_claims
+from accordant.pipeline.proof.claims import VerifyOptions
 from accordant.pipeline.proof.declarations import extended
 from accordant.verdict import Refuted
 
 from benchmarks.scaling import KINDS, sizes, spec
 from tests.compiling import model_of
+from tests.deciding import decide_claims
 from tests.end_to_end import test_code_is_model, test_proofs
 from tests.end_to_end.declarations import WITH_DATA
 from tests.end_to_end.specs import specs

@@ -20,11 +20,12 @@ from accordant.modelcheck.instances.needs import (
 )
 from accordant.modelcheck.instances.scope import uniform_scopes, with_parameters
 from accordant.modelcheck.portfolio import Search
-from accordant.pipeline.proof.claims import VerifyOptions, decide_claims
+from accordant.pipeline.proof.claims import VerifyOptions
 from accordant.turns import interleave
 from msgspec.structs import replace
 
 from tests.compiling import compile_spec, model_of
+from tests.deciding import decide_claims
 from tests.inference.specimens import GREEDY
 
 TERMS = Path(__file__).parents[2] / "benchmarks/broken/terms_broken.accord"

@@ -7,10 +7,11 @@ from accordant.deadline import OutOfTime
 from accordant.modelcheck.scenarios import check as scenarios
 from accordant.modelcheck.scenarios.check import decide, shown
 from accordant.modelcheck.scenarios.stages import ScenarioVisit
-from accordant.pipeline.proof.claims import VerifyOptions, decide_claims
+from accordant.pipeline.proof.claims import VerifyOptions
 from accordant.verdict import Impossible, Reachable, ScenarioResult, Step, Unknown
 
 from tests.compiling import model_of
+from tests.deciding import decide_claims
 
 SPEC = """protocol Sample
 opaque Value

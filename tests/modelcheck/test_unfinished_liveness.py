@@ -8,13 +8,13 @@ from pathlib import Path
 
 import pytest
 from accordant.deadline import Deadline, OutOfTime, limited
-from accordant.inference.find import Found
 from accordant.modelcheck.liveness import eventually
 from accordant.modelcheck.liveness.instances import Survey
 
 from benchmarks.without import without
 from tests.command.running import run
 from tests.compiling import model_of
+from tests.slow_machine import slow_while
 
 ECHO = """protocol Echo
 network reliable
@@ -168,11 +168,8 @@ def test_a_check_that_overruns_the_time_limit_lists_what_held(monkeypatch):
 
 
 def test_a_first_look_survives_the_time_limit_of_a_later_stage(tmp_path, monkeypatch):
-    def overrun(*arguments):
-        raise OutOfTime
-
     late_with(monkeypatch, 3)
-    monkeypatch.setattr("accordant.pipeline.proof.stages.inference._infer", overrun)
+    slow_while(monkeypatch, "inferring invariants", 1000)
     with without("derived-lemmas"):
         code, found = verified(tmp_path, ECHO + OPEN + EVENTUALLY, "--search", "10")
     assert (code, found["status"]) == (3, "unknown")
@@ -180,7 +177,7 @@ def test_a_first_look_survives_the_time_limit_of_a_later_stage(tmp_path, monkeyp
 
 
 def test_liveness_continues_its_first_look_in_time_that_inference_leaves(tmp_path, monkeypatch):
-    real, checked, seconds = Survey.scope, [], []
+    real, checked = Survey.scope, []
 
     def scope(self, scope, *more, **keywords):
         checked.append(scope.size("Node"))
@@ -188,18 +185,13 @@ def test_liveness_continues_its_first_look_in_time_that_inference_leaves(tmp_pat
             raise OutOfTime
         return real(self, scope, *more, **keywords)
 
-    def find(one, options, progress, limit, simplify):
-        seconds.append(limit)
-        return Found((), False, "the search made no progress", stalled=True)
-
     monkeypatch.setattr(Survey, "scope", scope)
-    monkeypatch.setattr("accordant.pipeline.proof.stages.inference._find", find)
+    slow_while(monkeypatch, "inferring invariants", 65)
     options = ("--search", "10", "--timeout", "100")
     with without("derived-lemmas"):
         _, found = verified(tmp_path, ECHO + OPEN + EVENTUALLY, *options)
     assert found["status"] == "holds"
     assert checked == [1, 2, 3, 3]
-    assert max(seconds) <= 60
 
 
 def test_the_advised_instance_names_only_declared_types(tmp_path, monkeypatch):

@@ -9,7 +9,7 @@ from functools import reduce
 
 import pytest
 from accordant.certify.writing import certify
-from accordant.pipeline.proof.claims import VerifyOptions, decide_claims
+from accordant.pipeline.proof.claims import VerifyOptions
 from accordant.proofcheck import counting, subjects
 from accordant.proofcheck.certificate import (
     FORMAT,
@@ -33,6 +33,7 @@ from accordant.verdict import FactProved, FactRefuted
 from msgspec.structs import replace
 
 from tests.compiling import compile_text
+from tests.deciding import decide_claims
 from tests.upgrade.test_claims import MOVED, REGISTER, marked
 
 Z3 = ("Z3", "any")

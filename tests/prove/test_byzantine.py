@@ -12,9 +12,11 @@ from accordant.frontend import compile_file
 from accordant.model.system import Model
 from accordant.modelcheck.portfolio import Search, SearchOptions
 from accordant.modelcheck.scenarios.check import decide
-from accordant.pipeline.proof.claims import VerifyOptions, decide_claims
+from accordant.pipeline.proof.claims import VerifyOptions
 from accordant.prove.quorums.facts import prove_facts
 from accordant.verdict import FactProved, FactRefuted, Impossible, Reachable
+
+from tests.deciding import decide_claims
 
 RUMOURS = """\
 protocol Rumours

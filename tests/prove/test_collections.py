@@ -13,13 +13,14 @@ from accordant.model.term import Apply, Symbol, Term, Var, equal, free_variables
 from accordant.modelcheck.bmc.symbolic import SymbolicGrounder
 from accordant.modelcheck.bmc.symbolic_search import SymbolicSearch
 from accordant.modelcheck.instances.scope import uniform_scopes
-from accordant.pipeline.proof.claims import VerifyOptions, decide_claims
+from accordant.pipeline.proof.claims import VerifyOptions
 from accordant.prove.counterexample import Context, CounterexampleFinder
 from accordant.prove.hypotheses.used_assumptions import work_of
 from accordant.verdict import Obligation, Proved
 from msgspec.structs import replace
 
 from tests.compiling import model_of
+from tests.deciding import decide_claims
 from tests.prove import graphs
 from tests.prove.both import solve_both
 from tests.prove.test_collection_laws import FALSE_CLAIMS, JOINS, SORTS, TRUE_CLAIMS

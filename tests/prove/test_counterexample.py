@@ -9,11 +9,12 @@ import pytest
 from accordant.model.sorts import OpaqueSort, OrderedSort, RoleSort
 from accordant.model.system import Model
 from accordant.model.term import Sort
-from accordant.pipeline.proof.claims import VerifyOptions, decide_claims
+from accordant.pipeline.proof.claims import VerifyOptions
 from accordant.prove.counterexample import Context, CounterexampleFinder, refutes
 from accordant.verdict import Counterexample, Obligation, Refuted
 
 from tests.compiling import model_of
+from tests.deciding import decide_claims
 from tests.prove.specimens import ASSERTING, facts_of, model_of_file
 
 

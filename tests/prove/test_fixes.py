@@ -5,7 +5,9 @@ from pathlib import Path
 import accordant
 import pytest
 from accordant.frontend import compile_file
-from accordant.pipeline.proof.claims import VerifyOptions, decide_claims
+from accordant.pipeline.proof.claims import VerifyOptions
+
+from tests.deciding import decide_claims
 
 FIXES = Path(__file__).parent / "fixes"
 

@@ -12,11 +12,12 @@ from accordant.modelcheck.instances.assumed_constants import assumed_constants
 from accordant.modelcheck.instances.enumeration import search_scopes
 from accordant.modelcheck.instances.random_constants import fitting
 from accordant.modelcheck.replay import is_initial, replay, violations
-from accordant.pipeline.proof.claims import VerifyOptions, decide_claims
+from accordant.pipeline.proof.claims import VerifyOptions
 from accordant.prove.counterexample import Context, CounterexampleFinder, refutes
 from accordant.verdict import Obligation, Reachable, Refuted, Report, Step
 
 from tests.compiling import model_of
+from tests.deciding import decide_claims
 from tests.prove.integer_specs import LARGE_AMOUNT, PROVED, TWINS, Twin, text_of
 
 

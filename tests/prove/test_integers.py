@@ -6,13 +6,14 @@ from pathlib import Path
 import pytest
 from accordant.cache import Cache
 from accordant.model.system import Model
-from accordant.pipeline.proof.claims import VerifyOptions, decide_claims
+from accordant.pipeline.proof.claims import VerifyOptions
 from accordant.prove.encoding.fragment import alternation_cycles
 from accordant.prove.hypotheses.used_assumptions import work_of
 from accordant.prove.solvers.prover import Effort
 from accordant.verdict import Proved
 
 from tests.compiling import model_of
+from tests.deciding import decide_claims
 from tests.prove.both import solve_both
 from tests.prove.integer_specs import PROVED, TWINS, Twin, text_of
 

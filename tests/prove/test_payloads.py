@@ -13,7 +13,7 @@ from accordant.frontend import abstracted
 from accordant.lower.payloads import abstract
 from accordant.model.term import INT
 from accordant.modelcheck.portfolio import Search
-from accordant.pipeline.proof.claims import VerifyOptions, decide_claims, try_claims
+from accordant.pipeline.proof.claims import VerifyOptions, try_claims
 from accordant.proofcheck.certificate import Refused, parse
 from accordant.proofcheck.check import Options
 from accordant.proofcheck.whole import check_certificate
@@ -24,6 +24,7 @@ from accordant.prove.vacuity import remembered, vacuity_of_part
 from msgspec.structs import replace
 
 from tests.compiling import compile_text
+from tests.deciding import decide_claims
 
 HEAD = """protocol P
 opaque Key

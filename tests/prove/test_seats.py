@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import pytest
-from accordant.pipeline.proof.claims import VerifyOptions, decide_claims
+from accordant.pipeline.proof.claims import VerifyOptions
 
 from tests.compiling import ROOT
+from tests.deciding import decide_claims
 from tests.runtime.building import model_of
 
 

@@ -5,10 +5,11 @@ from __future__ import annotations
 import pytest
 from accordant.diagnostics import Code, SpecError
 from accordant.model.term import is_larger
-from accordant.pipeline.proof.claims import VerifyOptions, decide_claims
+from accordant.pipeline.proof.claims import VerifyOptions
 from accordant.verdict import Reachable
 
 from tests.compiling import model_of
+from tests.deciding import decide_claims
 
 
 def with_fields(number: int, kept: str) -> str:

@@ -6,7 +6,7 @@ from accordant.cache import Cache
 from accordant.describe.proofs.failure import failure_of
 from accordant.describe.proofs.news import in_words
 from accordant.pipeline.proof import induction
-from accordant.pipeline.proof.claims import VerifyOptions, decide_claims
+from accordant.pipeline.proof.claims import VerifyOptions
 from accordant.prove.hypotheses.used_assumptions import work_of
 from accordant.prove.observer import Observer
 from accordant.prove.request import Resources
@@ -15,6 +15,7 @@ from accordant.prove.splitting import Splitter
 from accordant.verdict import Cause, OpenPart, Proved, Unknown
 
 from tests.compiling import compile_text
+from tests.deciding import decide_claims
 from tests.upgrade.verified import edited
 
 LAMPS = """protocol Lamps

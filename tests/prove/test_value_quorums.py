@@ -16,7 +16,7 @@ from accordant.finite.steps.successors import (
 )
 from accordant.finite.structure import Structure
 from accordant.model.system import Model
-from accordant.pipeline.proof.claims import VerifyOptions, decide_claims
+from accordant.pipeline.proof.claims import VerifyOptions
 from accordant.prove.counterexample import Context, CounterexampleFinder
 from accordant.prove.quorums.facts import prove_facts
 from accordant.verdict import Cause, FactProved, FactRefuted, FactResult, Obligation, Unknown
@@ -24,6 +24,7 @@ from accordant_runtime.membership import make_cluster
 from accordant_runtime.simulation.simulator import simulate
 
 from tests.compiling import ROOT
+from tests.deciding import decide_claims
 from tests.end_to_end.compiling import Built, build
 
 STOCK = (ROOT / "tests/specs/stock.accord").read_text()

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 from accordant.cache import Cache
 from accordant.deadline import OutOfTime
-from accordant.pipeline.proof.claims import VerifyOptions, decide_claims
+from accordant.pipeline.proof.claims import VerifyOptions
 from accordant.prove.obligations import Obligations
 from accordant.prove.solve import Answer
 from accordant.prove.solve import solve as solve_
@@ -22,6 +22,7 @@ from accordant.verdict import (
 )
 
 from tests.compiling import model_of
+from tests.deciding import decide_claims
 
 HEAD = """protocol Example
 

@@ -8,13 +8,14 @@ import pytest
 from accordant.cache import Cache
 from accordant.describe.proofs.failure import failure_of
 from accordant.describe.proofs.hidden_exists import hidden_exists
-from accordant.pipeline.proof.claims import VerifyOptions, decide_claims
+from accordant.pipeline.proof.claims import VerifyOptions
 from accordant.pipeline.proof.excluding_lemma import with_excluding_lemma
 from accordant.pipeline.proof.stages.of_spec import prove_without_inference
 from accordant.prove.effort.policy import Policy
 from msgspec import structs
 
 from tests.compiling import compile_text
+from tests.deciding import decide_claims
 
 SPECS = Path(__file__).parent / "unfinished"
 

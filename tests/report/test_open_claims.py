@@ -17,7 +17,7 @@ from accordant.editor.verdicts import latest_verdicts, verdicts
 from accordant.frontend import compile_file
 from accordant.mcp_server.reach import reach
 from accordant.pipeline import verify as pipeline
-from accordant.pipeline.proof.claims import VerifyOptions, decide_claims
+from accordant.pipeline.proof.claims import VerifyOptions
 from accordant.report import render
 from accordant.report.html.proof import next_step
 from accordant.report.text.failure import Block
@@ -29,6 +29,7 @@ from msgspec.structs import replace
 
 from tests.command.running import ROOT, run
 from tests.compiling import compile_text
+from tests.deciding import decide_claims
 
 DRIFT = """protocol Drift
 opaque Key

@@ -3,10 +3,10 @@
 import pytest
 from accordant.describe.proofs.failure import failure_of
 from accordant.describe.proofs.outline_advice import already_excluded
-from accordant.pipeline.proof.claims import decide_claims
 from accordant.verdict import Refuted
 
 from tests.compiling import compile_text
+from tests.deciding import decide_claims
 from tests.inference.derived.test_derived import PROOF_ONLY, derived
 from tests.upgrade.verified import edited
 

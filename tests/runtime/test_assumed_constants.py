@@ -9,13 +9,14 @@ from typing import Any
 
 import pytest
 from accordant.conformance import Monitor
-from accordant.pipeline.proof.claims import VerifyOptions, decide_claims
+from accordant.pipeline.proof.claims import VerifyOptions
 from accordant_runtime.constants import broken_assumptions, draw_constants
 from accordant_runtime.host.config import ConfigError, read_config
 from accordant_runtime.membership import ClusterError, make_cluster
 from accordant_runtime.simulation.simulator import simulate
 
 from tests.compiling import ROOT
+from tests.deciding import decide_claims
 from tests.runtime.building import model_of, module_of
 
 SPEC = ROOT / "tests/specs/ring.accord"

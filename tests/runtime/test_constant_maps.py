@@ -8,7 +8,6 @@ from typing import Any
 
 import pytest
 from accordant.conformance import Monitor
-from accordant.pipeline.proof.claims import decide_claims
 from accordant.pipeline.simulation.schedules import schedule_of
 from accordant.verdict import Reachable
 from accordant_runtime.codec import Codec, CodecError
@@ -17,6 +16,7 @@ from accordant_runtime.schedule import dumps, loads
 from accordant_runtime.simulation.replay import replay
 from accordant_runtime.simulation.simulator import simulate
 
+from tests.deciding import decide_claims
 from tests.runtime.building import model_of, module_of
 
 SPEC = Path(__file__).parent / "constant_maps.accord"

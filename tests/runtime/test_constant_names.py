@@ -5,7 +5,6 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
-from accordant.pipeline.proof.claims import decide_claims
 from accordant.pipeline.simulation.schedules import schedule_of
 from accordant.verdict import Reachable
 from accordant_runtime.codec import Codec, CodecError
@@ -15,6 +14,7 @@ from accordant_runtime.schedule import dumps, loads
 from accordant_runtime.simulation.replay import replay
 from accordant_runtime.simulation.simulator import simulate
 
+from tests.deciding import decide_claims
 from tests.runtime.building import model_of, module_of
 
 SPEC = """protocol Ring

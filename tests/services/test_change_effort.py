@@ -103,7 +103,7 @@ def test_old_data_is_searched_before_the_slower_attempts_of_the_solver(monkeypat
     new = edited(GROWN, ("fee: int = 0", "fee: int = 2"), (".seats > 0", ".fee = 0"))
     system = composed("stop", TICKETS, new)
     found = of_upgrade.attempt(system, VerifyOptions(jobs=1), 0, lambda *_: None)
-    assert found.how == "seated is violated"
+    assert found.execution.name == "seated"
     steps = [step.action for step in found.execution.trace.steps]
     assert [action.name for action in steps[1:]] == ["Box.book_of_web_runs_old", "Web.stop"]
     assert all(action in system.model.actions for action in steps[:-1])

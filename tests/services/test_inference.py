@@ -11,10 +11,10 @@ from accordant.inference.printing.declare import declarations
 from accordant.inference.printing.formulas import FormulaPrinter, name_variables
 from accordant.inference.simplify import simplifications
 from accordant.model.term import INT
-from accordant.pipeline.proof.claims import decide_claims
 from accordant.pipeline.proof.declarations import extended
 
 from tests.compiling import compile_text, model_of
+from tests.deciding import decide_claims
 from tests.inference.patiently import CHECK, infer
 from tests.inference.test_round_trip import round_trip
 

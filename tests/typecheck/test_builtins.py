@@ -13,11 +13,11 @@ from accordant.editor.names import hover
 from accordant.editor.text import Text
 from accordant.frontend import compile_source
 from accordant.interpreter import Machine, Spec, search
-from accordant.pipeline.proof.claims import decide_claims
 from accordant.prove.options import VerifyOptions
 from accordant.typecheck.values.builtins import BUILTINS, NAMES
 from lsprotocol import types
 
+from tests.deciding import decide_claims
 from tests.editor.client import at
 
 CONTEXT = """protocol Examples

@@ -1,7 +1,7 @@
 """The search for counterexamples beside a proof, which gives it work as it sees fit.
 
 Its first look is always taken in this process. After that it has a process of its own if there is
-more than one job, whose executions are replayed here.
+more than one job, and workers search with further seeds. Their executions are replayed here.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from contextlib import ExitStack, closing, suppress
 from contextvars import copy_context
 from dataclasses import dataclass, replace
 from functools import cached_property, partial
-from typing import Self, TypeVar
+from typing import TYPE_CHECKING, Self, TypeVar
 
 from accordant_common.processes import Aside, pipe_for_answers
 
@@ -33,6 +33,9 @@ from accordant.modelcheck.trace_transfer import Execution, by_name, taken_again
 from accordant.native.build import using_cores
 from accordant.turns import Turns, coroutine
 from accordant.verdict import NotReached, Reachable
+
+if TYPE_CHECKING:
+    from accordant_common.workers.pool import WorkerPool
 
 _AFTERWARDS = 1.5
 """The work for the other claims, once one is violated."""
@@ -52,8 +55,8 @@ _Result = TypeVar("_Result")
 class Question:
     """Which claims may be violated, and the most `work` for all of them, after the first `look`.
 
-    `hints`: see `Search`. `endless`, `seed`: see `SearchOptions`. `jobs`: the cores of the search
-    and the proof together. `begins_deep`: whether novelty search then has a head start.
+    `hints`: see `Search`. `jobs`: the cores of the search and the proof together. `begins_deep`:
+    whether novelty search then has a head start. The others are those of `SearchOptions`.
     """
 
     model: Model
@@ -65,6 +68,8 @@ class Question:
     jobs: int = 1
     look: float = 0.0
     begins_deep: bool = False
+    compiles: bool = True
+    unsearched: str = ""
 
     @property
     def head_start(self) -> float:
@@ -75,7 +80,12 @@ class Question:
 class Beside:
     """A search and its answers so far, with the time limit of the code that makes it. Close it."""
 
-    def __init__(self, question: Question, begun: NoveltySearch | None = None) -> None:
+    def __init__(
+        self,
+        question: Question,
+        begun: NoveltySearch | None = None,
+        pool: WorkerPool | None = None,
+    ) -> None:
         """`begun`: a search of the same model, which it continues."""
         self.question = question
         self._begun: NoveltySearch | Search | None = begun
@@ -86,6 +96,8 @@ class Beside:
         self._turns: Turns[None] | None = None
         self._process: Aside | None = None
         self._processes = 0
+        self._pool = pool
+        self._from_workers: list[Execution] = []
         self._has_looked = self._ended = self._is_busy = False
         self._work = self._started = 0.0
 
@@ -124,7 +136,8 @@ class Beside:
     @property
     def idle_search(self) -> NoveltySearch | Search | None:
         """The search in this process, for others to continue; None in the middle of a turn."""
-        return (self._begun or self.novelty) if self._turns is None or self._ended else None
+        is_idle = self._turns is None or (self._ended and not self._from_workers)
+        return (self._begun or self.novelty) if is_idle else None
 
     @property
     def has_found(self) -> bool:
@@ -171,7 +184,7 @@ class Beside:
 
     @cached_property
     def _only_novelty(self) -> Search:
-        return Search(self.question.model, begun=self.novelty)
+        return _search_for(self.question, self.novelty)
 
     # --- its turns ----------------------------------------------------------------------------
 
@@ -196,7 +209,9 @@ class Beside:
             while not self.has_ended and (
                 self.has_found or (self.work < until and deadline.remaining > 0)
             ):
-                if self._process is not None:
+                if self._from_workers:
+                    self.close()
+                elif self._process is not None:
                     if not (waits or self.has_found):
                         return
                     self._process.wait(0.05)
@@ -225,12 +240,27 @@ class Beside:
             question = question if self._processes == 1 else replace(question, begins_deep=False)
             aside = Aside("accordant.modelcheck.background", question, self._keep)
             self._process, self._started = self._running.enter_context(aside), time.monotonic()
+            self._ask_workers()
         else:
             if self._turns is None:
                 self._has_looked = True
                 turns = self._context.run(coroutine, self._search)
                 self._turns = self._running.enter_context(closing(turns))
+                self._ask_workers()
             next(self._turns, None)
+
+    def _ask_workers(self) -> None:
+        if self._pool is None:
+            return
+        from accordant.modelcheck.on_workers import searching
+
+        def keep(found: Execution) -> None:
+            self._from_workers.append(found)
+            self._keep((found.claim, found))
+
+        question = self.question
+        task = question.model, question.names, question.hints
+        self._running.enter_context(searching(self._pool, *task, question.seed, keep))
 
     def _take_look(self, deadline: Deadline, work: float) -> None:
         question, before = self.question, meter().done
@@ -274,7 +304,13 @@ class Beside:
 
 
 def _search_for(question: Question, begun: NoveltySearch | Search | None = None) -> Search:
-    options = SearchOptions(shorter=SHORTER, seed=question.seed, endless=question.endless)
+    options = SearchOptions(
+        shorter=SHORTER,
+        seed=question.seed,
+        compiles=question.compiles,
+        endless=question.endless,
+        unsearched=question.unsearched,
+    )
     return Search(question.model, options, question.hints, begun)
 
 

@@ -97,6 +97,8 @@ _FEW_STEPS = 12
 
 _RANDOM = "random executions"
 
+_UNSEARCHED = "nothing was searched within the time limit"
+
 _ENDS = "the only one found violates it only because a finite instance lacks further values or sets"
 
 _Name = TypeVar("_Name", bound=str | None)
@@ -119,7 +121,7 @@ class SearchOptions:
     seed: int = 0
     compiles: bool = True
     endless: bool = False
-    unsearched: str = "nothing was searched within the time limit"
+    unsearched: str = ""
     sizes: Mapping[str, int] = field(default_factory=dict)
 
 
@@ -160,7 +162,6 @@ class Search:
             self.sweep = Sweep(simplified(model, claims(model)), planned)
             finalize(self, self.sweep.close)  # its suspended searches form a cycle with it
         self.novelty.take_hints(hints)
-        self._met: dict[str, Reachable | None] = {}
         self._looked = self.novelty.work
         self._runs: AllRuns | None = None
         self.on_violation: Callable[[], object] = lambda: None
@@ -179,12 +180,6 @@ class Search:
         return Search(with_armed_timers(self.model), self.options, self._needs)
 
     # --- violations -----------------------------------------------------------------------
-
-    def look(self, names: Collection[str], work: float) -> None:
-        """Take the first turn of novelty search for several claims that will all be asked about."""
-        self._met = dict.fromkeys(names)
-        for found in self.novelty.violations(names, min(_FIRST - self._looked, work - _LEAST)):
-            self._met[found.name] = found
 
     def shallow_violations(self, names: Collection[str], work: float) -> Iterator[Reachable]:
         """Yield a short execution for each claim that a short novelty search violates.
@@ -237,8 +232,6 @@ class Search:
         """
         deadline, scale = allowance(work), min(1.0, work / (4 * _FIRST))
         asked: Sequence[str | None] = names or (None,)
-        looked = names is not None and len(names) == 1 and names[0] in self._met
-        met = self._met.pop(names[0]) if names and looked else None
 
         def turns(first: float, longest: float) -> Iterator[float]:
             while True:
@@ -253,9 +246,9 @@ class Search:
         def novelty() -> Turns[Reachable]:
             for turn in turns(_FIRST, _FIRST):
                 is_decided = all(map(self._solved.get, asked)) and not self.options.endless
-                if not met and (self.novelty.idle or (is_decided and self._has_seen_enough)):
+                if self.novelty.idle or (is_decided and self._has_seen_enough):
                     return
-                yield shortened(met or self._novel(names, turn))
+                yield shortened(self._novel(names, turn))
 
         def runs() -> Turns[Reachable]:
             for turn in turns(_FIRST, _FIRST) if self.options.compiles else ():
@@ -276,13 +269,13 @@ class Search:
                 for name, share in self.shares(open_):
                     yield self._unroll(name, deadline.after_work(turn * share))
 
-        done = scale * _FIRST if looked or self._looked >= _FIRST else 0.0
+        done = scale * _FIRST if self._looked >= _FIRST else 0.0
         early = has_computed_values(self.model)
         factor = _BOUNDED if self.model.calls or outgrows_instances(self.model) else 1.0
         # They take seconds to begin, which a short question cannot wait for.
         later = _LONGEST_TURN if factor < 1 and work > 2 * _LONGEST_TURN else 0.0
         shares = (
-            Share(_guarded("novelty search", novelty()), _NOVELTY, 0.0 if met else done / _NOVELTY),
+            Share(_guarded("novelty search", novelty()), _NOVELTY, done / _NOVELTY),
             Share(
                 _guarded("bounded model checking", solver()),
                 factor * _SOLVER,
@@ -413,7 +406,7 @@ class Search:
     def _layers_seen(self, name: str | None) -> str:
         if words := self._bounded.describe(name):
             return f"{words}, and {_RANDOM}"
-        return _RANDOM if self.has_begun else self.options.unsearched
+        return _RANDOM if self.has_begun else self.options.unsearched or _UNSEARCHED
 
     # --- what can happen ------------------------------------------------------------------
 

@@ -47,8 +47,6 @@ class VerifyOptions:
     stops_at_bugs: bool = True
     """Whether a shallow bug is looked for first, and ends the work on the other claims."""
     search_seconds: float = 60.0
-    claim_search_seconds: float = float("inf")
-    """A lower limit than `search_seconds` for the search of each claim."""
     counterexample_seconds: float = 10.0
     endless: bool = False
     """Whether the search beside inference may use all of inference's time, if that is more than
@@ -71,16 +69,10 @@ class VerifyOptions:
     """Whether a liveness claim gets only a short model check if a step of its proof fails."""
     vacuity: bool = True
     """False only where the caller checks a larger system for it."""
-    left_out_assertions: bool = True
-    """Whether to check the assertions that liveness claims rely on, if `only` leaves them out.
-    False only where the caller has verdicts on all assertions."""
+    resumes_liveness: bool = False
+    """Whether the caller has verdicts on all other claims, and has had a first look at these."""
 
     @property
     def resources(self) -> Resources:
         """What the solvers may use."""
         return Resources(seed=self.seed, jobs=self.jobs, pool=self.pool, cache=self.cache)
-
-    @property
-    def before_inference(self) -> bool:
-        """Whether the searches are only a first look, since inference comes next."""
-        return self.claim_search_seconds < self.search_seconds

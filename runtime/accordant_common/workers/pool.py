@@ -90,13 +90,14 @@ class WorkerPool(ABC):
         *,
         deadline: float = math.inf,
         halves: bool = False,
+        stop: Future[bytes | None] | None = None,
     ) -> Generator[tuple[Piece[P], A | Lost], None, None]:
         """Yield each piece with its answer, as they come.
 
         The next piece is taken in this thread, when somebody is free. `deadline`, of
         `time.monotonic`: what is not answered soon after it is lost. `halves`: some pieces are for
-        one half of the pool alone. When the generator is closed, no process is left behind.
-        Raises `WorkerPoolError`.
+        one half of the pool alone. `stop`: ends it at once when another thread sets it. When the
+        generator is closed, no process is left behind. Raises `WorkerPoolError`.
         """
         supply, ahead = iter(pieces), deque[Piece[P]]()
         free = [number % 2 for number in range(max(self.size, 2) if halves else self.size)]
@@ -111,8 +112,9 @@ class WorkerPool(ABC):
                 if not working:
                     return
                 left = max(0.0, deadline + _GRACE - time.monotonic())
-                done, _ = wait(working, None if left == math.inf else left, FIRST_COMPLETED)
-                if not done:
+                awaited = [*working] if stop is None else [*working, stop]
+                done, _ = wait(awaited, None if left == math.inf else left, FIRST_COMPLETED)
+                if not done or stop in done:
                     break
                 for future in done:
                     piece, half = working.pop(future)

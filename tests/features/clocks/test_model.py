@@ -3,10 +3,11 @@
 import pytest
 from accordant.model.system import Ticked
 from accordant.model.validate import validate
-from accordant.pipeline.proof.claims import VerifyOptions, decide_claims
+from accordant.pipeline.proof.claims import VerifyOptions
 from accordant.verdict import Refuted
 
 from tests.compiling import model_of
+from tests.deciding import decide_claims
 from tests.features.clocks.variants import NAMES, variant
 
 LEASE_INVARIANTS = """

@@ -5,9 +5,9 @@ from accordant.model.clocks import NANOSECONDS
 from accordant.model.system import Ticked
 from accordant.modelcheck.portfolio import Search
 from accordant.modelcheck.replay import is_initial, violations
-from accordant.pipeline.proof.claims import decide_claims
 
 from tests.compiling import model_of
+from tests.deciding import decide_claims
 from tests.features.clocks.variants import FOLDER, variant
 
 

@@ -9,7 +9,7 @@ from accordant.conformance import Monitor
 from accordant.emit import emit
 from accordant.model.term import Sort
 from accordant.pipeline.files.modules import module_of
-from accordant.pipeline.proof.claims import VerifyOptions, decide_claims
+from accordant.pipeline.proof.claims import VerifyOptions
 from accordant.pipeline.simulation.schedules import schedule_of
 from accordant.testing.campaign import Plan, run_campaign
 from accordant.verdict import Reachable
@@ -18,6 +18,7 @@ from accordant_runtime.simulation.replay import replay
 from accordant_runtime.simulation.simulator import simulate
 
 from tests.compiling import compile_spec, compile_text, model_of
+from tests.deciding import decide_claims
 
 SPEC = Path(__file__).parent / "replicated_log.accord"
 EVERY_WAY = "tests/lower/lowering/counters.accord"

@@ -8,11 +8,11 @@ from accordant.finite.evaluate import evaluate
 from accordant.model.sorts import IntegerSort, SetSort
 from accordant.model.system import Model
 from accordant.model.validate import validate
-from accordant.pipeline.proof.claims import decide_claims
 from accordant.prove.quorums.facts import prove_facts
 from accordant.verdict import FactProved, FactRefuted
 
 from tests.compiling import model_of
+from tests.deciding import decide_claims
 
 MEET = "(exists n: Node: n in p and n in q)"
 TWO = "forall s, t: set Node, p: Majority of s, q: Majority of t:"

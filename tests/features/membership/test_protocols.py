@@ -12,12 +12,13 @@ from accordant.inference.printing.formulas import FormulaPrinter, name_variables
 from accordant.inference.quorum_facts import missing_facts
 from accordant.model.formulas.forms import numbered, rename
 from accordant.model.term import forall
-from accordant.pipeline.proof.claims import VerifyOptions, decide_claims
+from accordant.pipeline.proof.claims import VerifyOptions
 from accordant.pytest_plugin.fixtures import Runner
 from accordant.verdict import Reachable
 from accordant_runtime.cluster import Driver
 
 from tests.compiling import ROOT, model_of
+from tests.deciding import decide_claims
 
 SPECS = Path(__file__).parent / "specs"
 JOINT = (SPECS / "joint_election.accord").read_text()

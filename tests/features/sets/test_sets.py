@@ -17,7 +17,7 @@ from accordant.model.system import Model
 from accordant.model.term import TRUE, Sort
 from accordant.modelcheck.liveness.possible import decide
 from accordant.pipeline.files.modules import module_of
-from accordant.pipeline.proof.claims import VerifyOptions, decide_claims
+from accordant.pipeline.proof.claims import VerifyOptions
 from accordant.pipeline.simulation.schedules import schedule_of
 from accordant.verdict import Possible, Reachable, Unknown
 from accordant_runtime.codec import Codec
@@ -28,6 +28,7 @@ from accordant_runtime.simulation.replay import replay
 from accordant_runtime.simulation.simulator import simulate
 
 from tests.compiling import compile_text, model_of
+from tests.deciding import decide_claims
 from tests.finite.random_actions import apply_by_definition, enabled_by_definition
 
 SPEC = Path(__file__).parent / "gossip.accord"

@@ -6,11 +6,12 @@ from accordant.describe.proofs.infer import explained
 from accordant.describe.spellings.advice import obstacles, spelling_advice
 from accordant.inference.find import Found
 from accordant.pipeline.proof import unfinished
-from accordant.pipeline.proof.claims import VerifyOptions, decide_claims
+from accordant.pipeline.proof.claims import VerifyOptions
 from accordant.prove.lemmas.declaration import Declaration
 from accordant.prove.observer import Observer
 
 from tests.compiling import compile_text
+from tests.deciding import decide_claims
 from tests.inference.derived.test_derived import derived, is_proved
 from tests.inference.messages.test_spelling_advice import advice_on, line_of
 from tests.inference.patiently import infer

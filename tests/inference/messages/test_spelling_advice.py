@@ -7,12 +7,13 @@ from accordant.describe.proofs.failure import failure_of
 from accordant.describe.proofs.infer import explained
 from accordant.describe.spellings.advice import spelling_advice
 from accordant.inference.find import Found
-from accordant.pipeline.proof.claims import VerifyOptions, decide_claims
+from accordant.pipeline.proof.claims import VerifyOptions
 from accordant.pipeline.proof.declarations import extended
 from accordant.pipeline.proof.unfinished import unfinished
 from msgspec.structs import replace
 
 from tests.compiling import compile_text
+from tests.deciding import decide_claims
 from tests.inference.patiently import CHECK, infer
 from tests.upgrade.verified import edited
 

@@ -12,12 +12,12 @@ from accordant.inference.derived.derivation import candidates
 from accordant.inference.derived.stating import declarations
 from accordant.inference.set_comparisons import with_set_comparisons
 from accordant.inference.simplify import simplifications
-from accordant.pipeline.proof.claims import decide_claims
 from accordant.pipeline.proof.declarations import extended
 from accordant.pipeline.proof.sent_outlines import of_messages
 from accordant.prove.obligations import has_sums, uses_sums
 
 from tests.compiling import compile_text
+from tests.deciding import decide_claims
 from tests.inference.patiently import CHECK, infer
 from tests.upgrade.verified import edited
 

@@ -2,10 +2,11 @@
 
 `induction` decides the obligations. A property is proved if its obligations are, and those of every
 property that they depend on, as the unsat cores say. The properties that remain when all others and
-their dependents are removed are inductive by themselves. For the others there is a search from the
-initial state for a real violation. Then come the vacuity checks, and `liveness_claims`.
+their dependents are removed are inductive by themselves. Another one is refuted if the findings
+have a violation of it; nothing here searches for one. Then come the vacuity checks, and
+`liveness_claims`.
 
-The searches have limits on their work (see `deadline`), so their results do not depend on the
+The checks have limits on their work (see `deadline`), so their results do not depend on the
 machine's load. Shares of the time limit only end a part that would leave none for the later ones.
 """
 
@@ -18,9 +19,8 @@ from functools import cached_property
 
 from msgspec import structs
 
-from accordant.deadline import OutOfTime, budget, limited, meter, time_left
-from accordant.heuristics import heuristic
-from accordant.model.claims import assertions_of, has_claims, names_of, supporting_claims
+from accordant.deadline import OutOfTime, budget, limited, time_left
+from accordant.model.claims import assertions_of, has_claims, names_of
 from accordant.model.system import Model, Property
 from accordant.modelcheck.confirm import confirmed
 from accordant.modelcheck.replay import ReplayError
@@ -58,10 +58,6 @@ from accordant.verdict import (
 )
 
 _VACUITY = "checking for vacuity"
-
-_AFTER_REFUTATION = 1.5
-"""Once one claim is refuted, the others that fail share so much work: there is
-a bug to fix, after which they may be proved. Mere dependents of a failed claim get none."""
 
 _SCENARIO_SHARE = 1 / 3
 """Of the time that is left, so much may go into one scenario while a claim is not proved."""
@@ -127,8 +123,6 @@ class _Verification:
         self.known = induction.findings
         self.observer = induction.observer
         self.progress = induction.progress
-        # The search that has found the known executions has looked at the other claims too.
-        self.after_refutation = 0.0 if self.known.executions else _AFTER_REFUTATION
 
     @property
     def left(self) -> float:
@@ -145,7 +139,7 @@ class _Verification:
         found, only = [], self.options.only
         unproved = self.options.search and unproved_in(self.induction.answered.values())
         known = {result.scenario.name: result for result in self.known.scenarios}
-        if not (self.known.has_violation or (unproved and self.options.before_inference)):
+        if not (self.known.has_violation or unproved):
             known.clear()  # they get more work than the first look had
         for scenario in self.model.scenarios:
             if scenario.name in known:
@@ -156,8 +150,7 @@ class _Verification:
                 self.progress(0, 1, f"checking scenario {scenario.name}")
                 work, share = self.options.search_seconds, 1.0
                 if unproved:  # searches and inference come later, and need time too
-                    share = _SCENARIO_SHARE
-                    work = min(work, FIRST_CHECK) if self.options.before_inference else work
+                    work, share = min(work, FIRST_CHECK), _SCENARIO_SHARE
                 elif scenario is not self.model.scenarios[-1]:
                     share = 0.5
                 with budget(self.left * share):
@@ -183,8 +176,7 @@ class _Verification:
         answers, results, depends, covered = induction.decided(abstract)
         if induction.obstacle is not None:
             return induction.obstacle
-        with timed("searches for executions"):
-            properties = self._properties(depends, results, covered)
+        properties = self._properties(depends, results, covered)
         with timed("vacuity"):
             findings = self._findings(results, covered)
         possibilities: tuple[PossibilityResult, ...] = ()
@@ -192,7 +184,7 @@ class _Verification:
         scenarios: tuple[ScenarioResult, ...] = ()
         left_out = None
         has_liveness = bool(self.model.possibilities or self.model.eventualities)
-        if covered is not None and self.options.left_out_assertions and has_liveness:
+        if covered is not None and not self.options.resumes_liveness and has_liveness:
             left_out = LeftOut(induction, covered, self._with_dependencies)
         if self.options.instances and (self.options.search or not unproved_in(results)):
             liveness = Liveness(induction, properties, left_out)
@@ -386,17 +378,9 @@ class _Verification:
             and not failing.isdisjoint(reached[claim.name])
             and (claim.kind != "invariant" or claim.name in suspects)
         ]
-        for claim in claims:
-            if asked and met and failing.isdisjoint(reached[claim.name]):
-                places = assumptions(self.model, reached[claim.name])
-                self.observer.early(PropertyResult(claim, "proved", None, places))
-        if not self.known.executions:
-            self._look(asked)
         violated = {execution.name for execution in self.known.executions}
         if self.options.searches_before_lemmas:  # nothing is `asked`, but a scenario may have run
             violated |= self._led_to.keys()
-        supporting = supporting_claims(self.model)
-        is_unsafe = any(claim.kind == "safety" and claim.name in violated for claim in claims)
         stated = (claim.name for claim in claims if claim.kind != "assertion")
         proved = frozenset(name for name in stated if failing.isdisjoint(reached[name]))
         checks = ClaimChecks(self.induction.work, proved, self.options.cache)
@@ -413,13 +397,9 @@ class _Verification:
                         PropertyResult(property_, "proved", None, places), checks
                     )
             else:
-                execution = None
+                execution: Reachable | NotReached | None = None
                 if name in asked or name in violated:
-                    earlier = {one.property.name for one in found if one.status == "refuted"}
-                    if name not in supporting:  # a false invariant is no bug in the code
-                        earlier -= supporting
-                    refuted = bool(earlier) or is_unsafe
-                    execution = self._execution(property_, name in suspects, refuted)
+                    execution = self._led_to.get(name) or self.induction.search.not_reached(name)
                     confirmed(self.model, execution)
                 result = PropertyResult(
                     property_,
@@ -453,34 +433,6 @@ class _Verification:
             if isinstance(result.scenario.expectation, str)
             and isinstance(result.verdict, Reachable)
         }
-
-    def _look(self, names: Sequence[str]) -> None:
-        """Have a first look for executions that break several claims at once."""
-        names = [name for name in names if name not in self._led_to] if len(names) > 1 else []
-        if len(names) > 1:
-            self.progress(0, 1, f"searching for counterexamples to {names[0]} and others")
-            work = min(self.options.search_seconds, self.options.claim_search_seconds)
-            with heuristic("the search on the evaluator"):
-                self.induction.search.look(names, work / 4 * len(names))
-
-    def _execution(self, property_: Property, fails: bool, refuted: bool) -> Reachable | NotReached:
-        if property_.name in self._led_to:
-            return self._led_to[property_.name]
-        self.progress(0, 1, f"searching for a counterexample to {property_.name}")
-        # What the user wants and a step breaks is worth more work than what the induction
-        # needs, and than what is only left unproved since it depends on something else.
-        share = 1.0 if fails and property_.kind != "invariant" else 0.25
-        work = min(self.options.search_seconds * share, self.options.claim_search_seconds)
-        if work <= 0 and (earlier := self.known.search) is not None:
-            bound = "random executions" if earlier.has_begun else "a few short executions"
-            if (searched := self.policy.earlier_search(bound)) is not None:
-                return NotReached(searched, shallow=True)
-        if not refuted:
-            return self.induction.search.find_violation(property_.name, work)
-        begun, left = meter().done, max(0.0, self.after_refutation) if fails else 0.0
-        found = self.induction.search.find_violation(property_.name, min(work, left))
-        self.after_refutation -= meter().done - begun
-        return found
 
 
 def _without_seen(

@@ -23,7 +23,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 from msgspec import structs
 
 from accordant.deadline import Deadline, meter
-from accordant.finite.domains.integers import has_computed_values, has_integers
+from accordant.finite.domains.integers import has_integers
 from accordant.model.claims import selects_all
 from accordant.model.system import Model, Property
 from accordant.model.term import size_of
@@ -199,10 +199,7 @@ class Induction:
         from accordant.modelcheck.portfolio import Search, SearchOptions
 
         hints = counterexample_sizes(self.model, self.answered.values())
-        # With integers or lists, compiling one instance can take longer than all of a quick run.
-        compiles = self.policy.has_slow_stages or not has_computed_values(self.model)
-        options = SearchOptions(seed=self.options.seed, compiles=compiles)
-        options = replace(options, unsearched=self.policy.unsearched or options.unsearched)
+        options = SearchOptions(seed=self.options.seed, unsearched=self.policy.unsearched)
         return Search(self.model, options, hints, self.findings.search)
 
     def decided(self, abstract: Model | None = None) -> Decided:

@@ -52,10 +52,10 @@ if TYPE_CHECKING:
 _Checked = TypeVar("_Checked", PossibilityResult, EventualityResult)
 
 FIRST_CHECK = 10.0
-"""The most work for a scenario or a liveness claim before inference."""
+"""The most work for a scenario or a liveness claim while the search or inference is to come."""
 
 _FIRST_SHARE = 1 / 3
-"""Of the time that is left, so much may go into all liveness checks before inference."""
+"""Of the time that is left, so much may go into all liveness checks until then."""
 
 _LIVENESS_IF_UNSAFE = 2.0
 """The work for all liveness claims once a property is refuted, unless the options ask for one."""
@@ -125,7 +125,7 @@ class Liveness:
             return min(most, _LIVENESS_IF_UNSAFE / count), self._induction.left
         if self._is_brief and statuses == {"unknown"}:
             return min(most, self._policy.liveness_if_unproved), self._induction.left
-        if self._options.before_inference and statuses == {"unknown"} and count:
+        if statuses == {"unknown"} and count and not self._options.resumes_liveness:
             return min(most, FIRST_CHECK), self._induction.left * _FIRST_SHARE / count
         return most, self._induction.left
 

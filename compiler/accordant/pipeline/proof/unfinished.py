@@ -27,7 +27,7 @@ from accordant.pipeline.proof.extended_proof import (
     named,
 )
 from accordant.pipeline.proof.failing_step import satisfies
-from accordant.pipeline.proof.stages.budget import LEAST_SECONDS
+from accordant.pipeline.proof.stages.scheduler import LEAST_SECONDS
 from accordant.prove.counterexample import Context, CounterexampleFinder
 from accordant.prove.lemmas.declaration import Declaration, claims, text_of
 from accordant.prove.lemmas.houdini import Houdini

@@ -33,7 +33,7 @@ from accordant.pipeline.proof.stages.of_upgrade import attempt
 from accordant.pipeline.sizes import checked_sizes
 from accordant.pipeline.spec_run import SpecRun
 from accordant.pipeline.upgrades.plan import Plan
-from accordant.pipeline.upgrades.verdicts import Checked
+from accordant.pipeline.upgrades.verdicts import Checked, notes_on
 from accordant.prove.lemmas.declaration import Declaration
 from accordant.prove.observer import Observer
 from accordant.prove.options import VerifyOptions
@@ -202,7 +202,7 @@ def upgrade_document(checked: Checked, declared: bool = False) -> Verification:
         elif checked.unsafe is not None and mode == (plan.mode or "stop"):
             index, alone = checked.unsafe
             execution = upgrade_execution(checked.old[index].model, alone, names[index])
-        return UpgradeMode(*checked.verdict(mode), execution, list(found.notes) if found else [])
+        return UpgradeMode(*checked.verdict(mode), execution, [*notes_on(found)] if found else [])
 
     composed = [found.composed for found in checked.attempts.values()]
     best = [found.composed for found in checked.attempts.values() if found.proved] or composed

@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
+from collections.abc import Iterator
+from dataclasses import dataclass, field, replace
 from typing import Literal, TypeAlias
 
+from accordant.describe.counterexamples.upgrade import claim_title, unproved_obligation
+from accordant.describe.proofs.infer import unfinished_notes
 from accordant.diagnostics import Diagnostic
 from accordant.document.status import EXIT_CODES
 from accordant.options.settings import MODES, Mode
-from accordant.pipeline.proof.stages.of_upgrade import Attempt
+from accordant.pipeline.proof.stages.of_upgrade import Attempt, row_uses
 from accordant.pipeline.upgrades.plan import Plan
 from accordant.verdict import Reachable, Report, Status
 
@@ -39,7 +42,7 @@ class Checked:
             return "refuted", f"{self.plan.old[self.unsafe[0]].source.path} is unsafe by itself"
         if (found := self.attempts.get(mode)) is not None:
             status = "proved" if found.proved else "refuted" if found.execution else "unknown"
-            return status, found.how
+            return status, _reason(found)
         if mode == "stop" and self.proves("rolling"):
             return "proved", "a special case of rolling"
         if mode == "rolling" and self.proves("rollback"):
@@ -78,3 +81,24 @@ class Checked:
             return self.new.status if EXIT_CODES[self.new.status] else word
         needed = MODES[: MODES.index(self.plan.mode or "stop") + 1]
         return "refuted" if any(self.verdict(m)[0] == "refuted" for m in needed) else "unknown"
+
+
+def _reason(found: Attempt) -> str:
+    if (execution := found.execution) is None:
+        return found.how
+    if (span := row_uses(found.composed).get(execution.name)) is not None:
+        place = f"{span.source.path}:{span.line}"
+        return f"an old node meets a stored value that its version lacks ({place})"
+    return f"{claim_title(found.composed.model, execution.name)} is violated"
+
+
+def notes_on(found: Attempt) -> Iterator[str]:
+    """Yield the lines on a failed proof."""
+    if found.unproved:
+        yield "With the invariants of both versions, these obligations are not proved:"
+        yield from (f"  {unproved_obligation(found.composed.model, one)}" for one in found.unproved)
+    if found.dropped:
+        yield f"Not inductive, so not used: {', '.join(found.dropped)}."
+    for composed, unfinished in found.unfinished:
+        yield from unfinished_notes(composed, replace(unfinished, invariants=()))
+    yield from found.notes

@@ -38,6 +38,9 @@ _LARGE_SEARCH: Final = 1.5
 """In a quick run the first searches share so much work at most. If they have had it all, no other
 search follows."""
 
+_SHORT_SEARCH: Final = 2.0
+"""The work of that other search."""
+
 _Verdict = TypeVar("_Verdict")
 
 
@@ -72,13 +75,9 @@ class Policy:
         """Return the work of the searches before and after the lemmas, given the usual work."""
         return first, both - first
 
-    def searches_each_claim(self, both: float) -> bool:
-        """Whether each open claim gets a search after these, if their usual work is `both`."""
-        return True
-
-    def earlier_search(self, bound: str) -> str | None:
-        """Return what the report says was searched, if a claim gets no search of its own."""
-        return None
+    def long_search(self, most: float, both: float) -> float:
+        """Return the work of the search after these, if their usual work is `both`."""
+        return most
 
     @property
     def unsearched(self) -> str:
@@ -210,13 +209,9 @@ class Quick(Policy):
         """Search only after the lemmas, which give either the proof or a failing step."""
         return 0.0, min(both, _LARGE_SEARCH)
 
-    def searches_each_claim(self, both: float) -> bool:
-        """See `Policy`."""
-        return both <= _LARGE_SEARCH
-
-    def earlier_search(self, bound: str) -> str | None:
-        """See `Policy`."""
-        return bound
+    def long_search(self, most: float, both: float) -> float:
+        """Only a small spec gets one."""
+        return min(most, _SHORT_SEARCH) if both <= _LARGE_SEARCH else 0.0
 
     def stopped(self, verdict: _Verdict, name: str) -> _Verdict | Unknown:
         """See `Policy`."""

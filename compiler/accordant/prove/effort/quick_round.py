@@ -155,14 +155,9 @@ class QuickRound(Quick):
             return 0.0, first
         return super().first_searches(first, inf if self.is_hurried else both)
 
-    def searches_each_claim(self, both: float) -> bool:
-        """In a large round it would compile the spec again, with its lemmas."""
-        return not self.is_hurried and super().searches_each_claim(both)
-
-    def earlier_search(self, bound: str) -> str | None:
-        """See `Policy`."""
-        is_earlier = self._has_searched_code and self._is_repeated
-        return f"{bound} in an earlier run" if is_earlier else bound
+    def long_search(self, most: float, both: float) -> float:
+        """A large round has no work to spare for it."""
+        return 0.0 if self.is_hurried else super().long_search(most, both)
 
     @property
     def unsearched(self) -> str:

@@ -120,7 +120,7 @@ def _inferred(state: SpecState, lemmas: Sequence[Declaration]) -> Guess | None:
         return None
     if not _has_true_facts(state, model, lemmas):
         return None
-    found = try_claims(model, state.first_options, state.guessing, state.findings, Until.FAILURE)
+    found = try_claims(model, state.options, state.guessing, state.findings, Until.FAILURE)
     if isinstance(found, Obstacle) or not is_proved(found):
         return None
     return Guess(with_inferred(found, lemmas), lemmas, inferred=True)
@@ -132,7 +132,7 @@ def _derived(state: SpecState, earlier: Sequence[Declaration]) -> Guess | None:
     if not lemmas or not _has_true_facts(state, spec.model, lemmas):
         return None
     found = try_with_derived(
-        spec, lemmas, state.first_options, state.guessing, state.findings, Until.FAILURE
+        spec, lemmas, state.options, state.guessing, state.findings, Until.FAILURE
     )
     if isinstance(found, Report):
         return Guess(found, lemmas, inferred=False) if is_proved(found) else None

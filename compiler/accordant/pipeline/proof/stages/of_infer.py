@@ -14,12 +14,12 @@ from accordant.deadline import Deadline
 from accordant.diagnostics import Source
 from accordant.frontend import Compiled, compile_source
 from accordant.inference.find import Found, Options
+from accordant.inference.patience import patience_for
 from accordant.inference.portfolio import find_in_parallel
 from accordant.options.stages import Stage
 from accordant.pipeline.proof.claims import decide_claims
 from accordant.pipeline.proof.declarations import extended, remembered
 from accordant.pipeline.proof.extended_proof import decide_with_derived
-from accordant.pipeline.proof.stages.budget import Budget
 from accordant.pipeline.proof.stages.inference import compiling
 from accordant.pipeline.proof.stages.of_spec import prove_without_inference
 from accordant.pipeline.proof.stages.scheduler import Engine, ProofState, run
@@ -44,10 +44,7 @@ def invariants_of(
     one: Compiled, options: VerifyOptions, seed: int, end: Deadline, progress: Progress
 ) -> Found:
     """Return invariants for a spec. They are `complete` only if the verifier has accepted them."""
-    budget = Budget(options, end.remaining)
-    state = _State(
-        options=options, observer=Observer(progress), budget=budget, one=one, seed=seed, end=end
-    )
+    state = _State(options=options, observer=Observer(progress), one=one, seed=seed, end=end)
     run(_ENGINES, state)
     return state.found
 
@@ -78,7 +75,7 @@ def _inference(state: _State) -> None:
         options = Options(
             state.end.remaining, state.seed, jobs, state.options.cache, name=name, simplify=simplify
         )
-        options = dataclasses.replace(options, patience=state.budget.patience)
+        options = dataclasses.replace(options, patience=patience_for(state.options.timeout))
         found = find_in_parallel(one.model, options, jobs - 1, partial(state.progress, 0, 1))
         _check(state, _without_needless_facts(state, compiling(one, found)))
         if state.found.complete or not state.found.simplified or state.end.remaining <= 0:

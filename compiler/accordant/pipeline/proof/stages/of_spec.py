@@ -27,16 +27,15 @@ from accordant.pipeline.proof.stages import (
     searches,
     written,
 )
-from accordant.pipeline.proof.stages.budget import Budget
-from accordant.pipeline.proof.stages.scheduler import Engine, run
-from accordant.pipeline.proof.stages.state import SpecState, Verdicts, with_answers
+from accordant.pipeline.proof.stages.scheduler import LEAST_SECONDS, Engine, run
+from accordant.pipeline.proof.stages.state import LIVENESS_WEIGHT, SpecState, Verdicts, with_answers
 from accordant.prove.observer import NOBODY, Observer
 from accordant.prove.options import VerifyOptions
 from accordant.verdict import TIME_RAN_OUT, Inferred, Obligation, Report
 
 
 def _first_look(state: SpecState) -> float:
-    return state.budget.looks(state.one.model)[0]
+    return state.looks[0]
 
 
 def _deep_search(state: SpecState) -> float:
@@ -47,14 +46,16 @@ ENGINES: Final[Sequence[Engine[SpecState]]] = (
     Engine(Stage.CACHED, guesses.cached_lemmas),
     Engine(Stage.WRITTEN, written.written_proof),
     Engine(Stage.LAST_RUN, guesses.last_lemmas),
-    Engine(Stage.SCENARIOS, searches.scenarios, weight=4.0),
+    Engine(Stage.SCENARIOS, searches.scenarios, weight=4.0, time=1 / 3),
     Engine(Stage.DERIVED, written.derived_lemmas, weight=0.5, start=_first_look),
-    Engine(Stage.STUCK_RUNS, searches.stuck_runs, weight=2.0, start=_deep_search),
+    Engine(Stage.STUCK_RUNS, searches.stuck_runs, weight=2.0, start=_deep_search, time=1 / 3),
     Engine(Stage.VERDICTS, written.verdicts, weight=0.5, start=_deep_search, reports=True),
     Engine(Stage.QUORUM_FACTS, inference.quorum_facts),
+    Engine(Stage.SCENARIOS, searches.late_scenarios, time=0.4),
     Engine(Stage.INFERENCE, inference.inference),
-    Engine(Stage.PAST_INVARIANTS, past_invariants.search_open_claims, reports=True),
-    Engine(Stage.LIVENESS, inference.liveness, weight=4.0),
+    Engine(Stage.SEARCH, searches.alone),
+    Engine(Stage.PAST_INVARIANTS, past_invariants.search_open_claims, time=0.7, reports=True),
+    Engine(Stage.LIVENESS, inference.liveness, weight=LIVENESS_WEIGHT),
 )
 """Lemmas and failing steps take much time that counts as no work, so these engines weigh less."""
 
@@ -67,36 +68,35 @@ def first_state(
     has_safety = any(claim.kind == "safety" for claim in model.properties)
     is_claimed = has_safety or any(action.assertions for action in model.actions)
     is_whole = is_claimed and selects_all(model, options.only)
-    budget = Budget(options, infer_seconds if is_whole else 0.0)
+    infer_seconds = infer_seconds if is_whole else 0.0
     own = replace(options, cache=RunCache(options.cache, options.policy.failed_tasks))
     if not is_whole:
         own = replace(own, skipped=options.skipped | {Stage.QUORUM_FACTS})
     return SpecState(
         options=own,
         observer=observer,
-        budget=budget,
+        infer_seconds=infer_seconds,
         findings=findings_of(one, last_run.failed_obligations(one, options.cache)),
         one=one,
-        uses_inferred=budget.allows_inferred,
-        verdicts=Verdicts(observer, waits=budget.allows_inferred),
+        verdicts=Verdicts(observer, waits=infer_seconds >= LEAST_SECONDS),
         last=last_run.recall(one, options.cache),
     )
 
 
-def _take_last_answers(state: SpecState) -> None:
-    """Put into the report how far the search has come."""
-    if state.search is not None and state.report is not None and not state.is_decided:
-        if state.search.has_found:
-            state.report = with_answers(state.report, {e.name: e for e in state.search.executions})
-        elif state.options.search:
-            state.report = with_answers(state.report, state.search.answers)
+def report_with_answers(state: SpecState) -> Report:
+    """Return the last report, with what the search has found, or else how far it has come."""
+    report, search = state.report, state.search
+    assert report is not None  # the stage of the verdicts cannot be skipped
+    if search is None or state.is_decided:
+        return report
+    if search.has_found:
+        return with_answers(report, {one.name: one for one in search.executions})
+    return with_answers(report, search.answers) if state.options.search else report
 
 
 def final_report(state: SpecState) -> Report:
     """Return the report after the last stage, and pass on the verdicts that were held back."""
-    _take_last_answers(state)
-    report = state.report
-    assert report is not None  # the stage of the verdicts cannot be skipped
+    state.report = report = report_with_answers(state)
     last_run.record_failures(state.one, state.options.cache, report)
     if not state.is_decided and report.status == "refuted":
         from accordant.pipeline.proof.unfinished import beside_derived
@@ -112,7 +112,7 @@ def report_so_far(state: SpecState) -> Report | None:
     """Return the last report that a stage has made, when the time limit has ended a later one."""
     if (report := state.report) is None:
         return None
-    if state.uses_inferred and state.options.policy.has_slow_stages and not state.is_decided:
+    if state.uses_inferred and state.is_full and not state.is_decided:
         # A lemma that there was no time for may exclude the failing steps.
         inferred = structs.replace(report.inferred, reason=TIME_RAN_OUT, out_of_time=True)
         state.report = structs.replace(report, inferred=inferred)

@@ -17,14 +17,12 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import cached_property
 from itertools import pairwise, product
-from typing import Final, TypeAlias
+from typing import TYPE_CHECKING, Final, TypeAlias
 
 from msgspec import structs
 
 from accordant.deadline import OutOfTime, limited, time_left
-from accordant.describe.counterexamples.upgrade import claim_title, unproved_obligation
-from accordant.describe.proofs.infer import unfinished_notes
-from accordant.diagnostics import SpecError
+from accordant.diagnostics import Span, SpecError
 from accordant.lower.payloads import abstract as abstract_payloads
 from accordant.model.system import Linearizability, Model, Requested
 from accordant.model.term import Symbol
@@ -38,7 +36,6 @@ from accordant.modelcheck.shallow import first_look, usual_work
 from accordant.modelcheck.trace_transfer import by_name, taken_again
 from accordant.options.stages import Stage
 from accordant.pipeline.proof.declarations import keep, stored
-from accordant.pipeline.proof.stages.budget import Budget
 from accordant.pipeline.proof.stages.inference import find_beside
 from accordant.pipeline.proof.stages.scheduler import Engine, ProofState, run
 from accordant.prove.lemmas.declaration import Declaration, text_of
@@ -47,12 +44,14 @@ from accordant.prove.observer import Observer, Progress
 from accordant.prove.options import VerifyOptions
 from accordant.prove.quorums.facts import contradictory, prove_facts
 from accordant.prove.vacuity import Evidence, findings
-from accordant.report.text.plurals import plural
 from accordant.upgrade import Composed, Lemma
 from accordant.upgrade.losses import exact, forgetting, lossy, needed, observed
 from accordant.upgrade.phases import Part, phases, until_stop
 from accordant.upgrade.quorums import inclusions, of_all_nodes
 from accordant.verdict import FactProved, Induction, Obligation, Reachable, Unknown
+
+if TYPE_CHECKING:
+    from accordant.inference.find import Found
 
 _Lost: TypeAlias = frozenset[Symbol]
 """The histories of messages that a full stop empties."""
@@ -76,6 +75,7 @@ _BRIDGE = (
     "Keep the name and type, or convert the old value in `on upgrade:` with `old(…)`.",
     "If the claim is about something else in the new version, give it another name.",
 )
+_LEMMA = "An `upgrade invariant` in the new spec can supply a missing lemma."
 _MARK = "Linearization points, with invariants for them in both versions, can prove it instead."
 
 
@@ -83,8 +83,10 @@ _MARK = "Linearization points, with invariants for them in both versions, can pr
 class Attempt:
     """What came of one mode. `how` says what proves it, or what is in the way.
 
-    The `execution` is one of `composed`. `notes` are lines on a failed proof, and `bounds` on
-    claims that hold in some instances only. `induction` is the proof.
+    The `execution` is one of `composed`. `notes` are advice on a failed proof, and `bounds` lines
+    on claims that hold in some instances only. `induction` is the proof. Without one, the versions'
+    invariants leave some obligations `unproved`, some of them are `dropped`, and inference has left
+    `unfinished` proofs.
     """
 
     composed: Composed
@@ -94,6 +96,9 @@ class Attempt:
     notes: tuple[str, ...] = ()
     bounds: tuple[str, ...] = ()
     induction: Induction | None = None
+    unproved: tuple[Obligation, ...] = ()
+    dropped: tuple[str, ...] = ()
+    unfinished: tuple[tuple[Composed, Found], ...] = ()
 
 
 def attempt(
@@ -111,7 +116,7 @@ def attempt(
 
 class _Proof(ProofState):
     def __init__(self, composed: Composed, options: VerifyOptions, progress: Progress) -> None:
-        super().__init__(options=options, observer=Observer(progress), budget=Budget(options))
+        super().__init__(options=options, observer=Observer(progress))
         self._composed = composed
         self._verdict: Attempt | None = None
         self._starts: dict[_Lost, Filtered] = {}  # the inductive candidates
@@ -130,15 +135,10 @@ class _Proof(ProofState):
             for message in old.compiled.protocol.messages
             if message.reliable
         }
-        self._row_uses = {
-            claim.name: claim.span
-            for action in model.actions
-            for claim in action.assertions
-            if claim.span in composed.row_uses
-        }
+        self._row_uses = row_uses(composed)
         self._facts: list[Lemma] = []
         self._added = "".join(_version_order(composed))
-        self._notes: list[str] = []
+        self._open = Attempt(composed, False, "")  # what is known of a failed proof
         self._vacuous = ""
         self._induction: Induction | None = None
         self._opaque = False  # whether payloads are abstracted
@@ -157,7 +157,7 @@ class _Proof(ProofState):
 
     def unknown(self, reason: str) -> Attempt:
         """Return the verdict without a proof or a counterexample."""
-        return Attempt(self._composed, False, reason, None, tuple(self._notes))
+        return replace(self._open, how=reason)
 
     def decide(self, seconds: float) -> Attempt:
         """Decide all claims. A counterexample to one settles it."""
@@ -211,14 +211,14 @@ class _Proof(ProofState):
         bound = (
             f"`{claim.name}` is not proved for every size; it holds across the upgrade with {sizes}"
         )
-        if found.skipped:
-            bound += f"; {plural(len(found.skipped), 'larger instance')} not checked completely"
+        if skipped := len(found.skipped):
+            bound += f"; {skipped} larger instance{'s' * (skipped > 1)} not checked completely"
         how = f"{rest.how}; {claim.name} is only model checked"
         return replace(rest, how=how, bounds=(*rest.bounds, bound))
 
     def _safety(self, seconds: float) -> Attempt | None:
         """Take the safety claims through the stages; None if opaque payloads do not do."""
-        self.budget = Budget(self.options, seconds)
+        self.infer_seconds = seconds
         self.is_decided = self.findings.has_violation
         self._starts = {}
         run(_ENGINES, self)
@@ -259,9 +259,7 @@ class _Proof(ProofState):
     def last_lemmas(self) -> None:
         """Prove them with the invariants that an earlier run has inferred."""
         composed = self._composed
-        remembered = (
-            stored(composed.model, self.options.cache) if self.budget.allows_inferred else ()
-        )
+        remembered = stored(composed.model, self.options.cache) if self.uses_inferred else ()
         for known, lost in product(remembered, self._own_losses):
             with suppress(SpecError):
                 if not self._filter(composed.lemmas, lost, known).failed:
@@ -288,10 +286,8 @@ class _Proof(ProofState):
         if self._opaque or not self._starts:
             return
         first = self._starts[self._own_losses[0]]
-        model = self._composed.model
-        self._notes += _failures(model, "With the invariants of both versions", first.failed)
-        if dropped := sorted(self._written - first.kept):
-            self._notes.append(f"Not inductive, so not used: {', '.join(dropped)}.")
+        dropped = tuple(sorted(self._written - first.kept))
+        self._open = replace(self._open, unproved=tuple(first.failed), dropped=dropped)
 
     def inference(self) -> None:
         """Infer further lemmas, beside the long search."""
@@ -304,7 +300,7 @@ class _Proof(ProofState):
         keeping = forgetting(_only(self._composed.model, self._required), self._stops, losses[0])
         if len(starts) > 1 and self._short_search(keeping) is not None:
             del starts[losses[0]]
-        seconds = min(self.budget.infer_seconds, time_left())
+        seconds = min(self.infer_seconds, time_left())
         self._conclude(self._inferred(self._real, starts, seconds))
 
     def first_search(self) -> None:
@@ -436,7 +432,8 @@ class _Proof(ProofState):
         claims = [*self._required, *(c.name for a in real.actions for c in a.assertions)]
         names = [name for name in dict.fromkeys((*suspects, *sorted(claims))) if name in claims]
         work, jobs = self.options.search_seconds, self.options.jobs
-        self.search = search = Beside(Question(real, tuple(names), work, jobs=jobs), self._begun)
+        question = Question(real, tuple(names), work, jobs=jobs)
+        self.search = search = Beside(question, self._begun, self.options.pool)
         for lost, start in starts.items():
             if seconds >= 1 and not search.has_found:
                 found = self._completed(start, lost, search, seconds / len(starts))
@@ -452,7 +449,7 @@ class _Proof(ProofState):
             return self.refuted(found[0])
         if time_left() <= 0:
             raise OutOfTime
-        self._notes.append("An `upgrade invariant` in the new spec can supply a missing lemma.")
+        self._open = replace(self._open, notes=(_LEMMA,))
         return self.unknown("no inductive invariant and no counterexample was found")
 
     def _completed(
@@ -469,7 +466,7 @@ class _Proof(ProofState):
         if found.complete and not self._filter(lemmas, lost, found.invariants).failed:
             keep(self._composed.model, found.invariants, self.options.cache)
             return found.invariants
-        self._notes += unfinished_notes(one, replace(found, invariants=()))
+        self._open = replace(self._open, unfinished=(*self._open.unfinished, (one, found)))
         return None
 
     def _proved(self, how: str) -> Attempt:
@@ -486,11 +483,7 @@ class _Proof(ProofState):
 
     def refuted(self, execution: Reachable) -> Attempt:
         """Return the verdict with a counterexample."""
-        how = f"{claim_title(self._composed.model, execution.name)} is violated"
-        if (span := self._row_uses.get(execution.name)) is not None:
-            place = f"{span.source.path}:{span.line}"
-            how = f"an old node meets a stored value that its version lacks ({place})"
-        return Attempt(self._composed, False, how, execution)
+        return Attempt(self._composed, False, "", execution)
 
 
 _ENGINES: Final[Sequence[Engine[_Proof]]] = (
@@ -502,6 +495,12 @@ _ENGINES: Final[Sequence[Engine[_Proof]]] = (
     Engine(Stage.VERDICTS, _Proof.verdicts),
     Engine(Stage.INFERENCE, _Proof.inference, reports=True),
 )
+
+
+def row_uses(composed: Composed) -> dict[str, Span]:
+    """Return the assertions that an old node can represent a stored value, with their places."""
+    claims = (claim for action in composed.model.actions for claim in action.assertions)
+    return {one.name: one.span for one in claims if one.span and one.span in composed.row_uses}
 
 
 def _needs_old_lemmas(composed: Composed) -> bool:
@@ -527,10 +526,4 @@ def _only(model: Model, names: Set[str]) -> Model:
 
 
 def _with(invariants: Sequence[Declaration]) -> str:
-    return f"with {plural(len(invariants), 'inferred invariant')}"
-
-
-def _failures(model: Model, premise: str, failed: Sequence[Obligation]) -> list[str]:
-    lines = [f"{premise}, these obligations are not proved:"] if failed else []
-    lines += (f"  {unproved_obligation(model, one)}" for one in failed)
-    return lines
+    return f"with {len(invariants)} inferred invariant{'s' * (len(invariants) != 1)}"

@@ -11,11 +11,10 @@ from dataclasses import replace
 
 from msgspec import structs
 
-from accordant.deadline import budget, time_left
+from accordant.deadline import time_left
 from accordant.model.claims import supporting_claims
 from accordant.modelcheck.background import Beside
 from accordant.modelcheck.instances.needs import Needs, counterexample_sizes
-from accordant.options.stages import Stage
 from accordant.pipeline.proof.claims import try_claims
 from accordant.pipeline.proof.induction import Obstacle
 from accordant.pipeline.proof.stages.state import SpecState, with_answers
@@ -30,16 +29,15 @@ _WORK = 4.0
 def search_open_claims(state: SpecState) -> None:
     """Search for violations of the open claims, if only invariants have been refuted."""
     report, options = state.report, state.options
-    is_wanted = options.search and options.stops_at_bugs and options.policy.has_slow_stages
+    is_wanted = options.search and options.stops_at_bugs and state.is_full
     if report is None or not is_wanted or not (names := _hidden_claims(report)):
         return
-    with budget(state.budget.seconds(Stage.PAST_INVARIANTS)):
-        found = _without_unproved_invariants(state, report, names)
-        if isinstance(found, Report) and found.status == "proved":
-            return  # they need none of those invariants, so there is no violation to find
-        steps = [found.step] if isinstance(found, Obstacle) and found.step is not None else []
-        hints = counterexample_sizes(state.one.model, steps)
-        state.report = with_answers(report, _answers(state, names, hints))
+    found = _without_unproved_invariants(state, report, names)
+    if isinstance(found, Report) and found.status == "proved":
+        return  # they need none of those invariants, so there is no violation to find
+    steps = [found.step] if isinstance(found, Obstacle) and found.step is not None else []
+    hints = counterexample_sizes(state.one.model, steps)
+    state.report = with_answers(report, _answers(state, names, hints))
 
 
 def _hidden_claims(report: Report) -> list[str]:
@@ -71,8 +69,7 @@ def _answers(
 ) -> dict[str, Reachable | NotReached]:
     """No proof can end the long search here, so it follows only if the user has set its work."""
     options = state.options
-    is_long = not options.endless and state.uses_inferred  # otherwise the verdicts had it
-    work = options.search_seconds if is_long else min(options.search_seconds, _WORK)
+    work = min(options.search_seconds, _WORK) if options.endless else options.search_seconds
     question = replace(state.question, names=tuple(names), work=work, hints=hints)
     with Beside(replace(question, jobs=1, begins_deep=True)) as search:
         search.wait(time_left())

@@ -16,10 +16,9 @@ from contextlib import contextmanager, nullcontext
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Final, Generic, TypeVar
 
-from accordant.deadline import Deadline, meter, time_left, uncounted
+from accordant.deadline import Deadline, budget, meter, time_left, uncounted
 from accordant.heuristics import heuristic
 from accordant.options.stages import Stage
-from accordant.pipeline.proof.stages.budget import Budget
 from accordant.prove.findings import Findings
 from accordant.prove.observer import Observer, Progress
 from accordant.prove.options import VerifyOptions
@@ -34,8 +33,8 @@ _SLICE: Final = 0.25
 _LEAST_TURN: Final = 0.1
 """The least work of a turn of the search. It gets that much at its first chance."""
 
-_PROMISING: Final = 50.0
-"""The weight of any engine while nothing suggests a bug."""
+LEAST_SECONDS: Final = 1.0
+"""Seconds without which inference does not begin."""
 
 _SPARED: Final = 0.3
 """In the last such share of the time limit, the search waits for the first report on the claims."""
@@ -46,11 +45,14 @@ _WAITING: Final = 1 / 3
 
 @dataclass(kw_only=True)
 class ProofState:
-    """What all proofs have. No engine changes the `options` or the `observer`."""
+    """What all proofs have. No engine changes the `options` or the `observer`.
+
+    `infer_seconds`: how long inference may take.
+    """
 
     options: VerifyOptions
     observer: Observer
-    budget: Budget
+    infer_seconds: float = 0.0
     findings: Findings = field(default_factory=Findings)
     is_decided: bool = False
     search: Beside | None = None
@@ -61,9 +63,13 @@ class ProofState:
         return self.observer.progress
 
     @property
-    def looks_wrong(self) -> bool:
-        """Whether a failing step suggests a bug, so that the search gets its whole share."""
-        return True
+    def uses_inferred(self) -> bool:
+        """Whether inferred lemmas count. A quick run uses those of earlier runs."""
+        return self.infer_seconds >= LEAST_SECONDS
+
+    def weight(self, usual: float) -> float:
+        """Return the present weight of an engine, given that of its row."""
+        return usual
 
     @property
     def shares_work(self) -> bool:
@@ -87,13 +93,15 @@ class Engine(Generic[_State]):
     """A row of a table: a function that changes the state, or does nothing if it does not apply.
 
     `start`: the work that the search must have had before it begins. `weight`: its work for each
-    unit of the search's. A violation ends it; one that `reports` then begins again.
+    unit of the search's. `time`: the share of the time that is left which it may take, so that it
+    leaves some to the later ones. A violation ends it; one that `reports` then begins again.
     """
 
     stage: Stage
     run: Callable[[_State], None]
     weight: float = 1.0
     start: Callable[[_State], float] = lambda state: 0.0
+    time: float | None = None
     reports: bool = False
 
 
@@ -110,7 +118,8 @@ def run(table: Sequence[Engine[_State]], state: _State) -> None:
                 share.wait_for(engine.start(state))
                 is_optional = engine.stage not in (Stage.WRITTEN, Stage.VERDICTS)
                 guard = heuristic(f"the stage {engine.stage}") if is_optional else nullcontext()
-                with timed(engine.stage), guard:
+                left = min(state.options.timeout, time_left())
+                with timed(engine.stage), guard, budget(engine.time and engine.time * left):
                     _run(engine, state, share)
     finally:
         if state.search is not None:
@@ -165,7 +174,7 @@ class _Share:
             search = state.search
             if search is None or not search.is_wanted or not state.shares_work:
                 return
-            self._due += work / (weight if state.looks_wrong else _PROMISING)
+            self._due += work / state.weight(weight)
             may_wait = self._spared.remaining <= 0 and not state.has_report
             if search.has_found or (self._due - search.work >= _LEAST_TURN and not may_wait):
                 with uncounted(), timed(Stage.SEARCH):

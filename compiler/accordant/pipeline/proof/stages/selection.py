@@ -13,7 +13,7 @@ from typing import Final
 
 from msgspec import structs
 
-from accordant.deadline import Deadline, OutOfTime
+from accordant.deadline import Deadline, OutOfTime, time_left
 from accordant.diagnostics import Span
 from accordant.frontend import Compiled, abstracted
 from accordant.heuristics import heuristic
@@ -27,11 +27,9 @@ from accordant.model.claims import assertions_of, selects_all
 from accordant.model.system import Model, Property
 from accordant.model.term import FALSE, Term, symbols_of
 from accordant.modelcheck.novelty.search import NoveltySearch
-from accordant.options.stages import Stage
 from accordant.pipeline.proof.declarations import with_those_that_compile
 from accordant.pipeline.proof.loop_lemmas import of_loops
 from accordant.pipeline.proof.sent_outlines import of_messages
-from accordant.pipeline.proof.stages.budget import Budget
 from accordant.pipeline.proof.stages.failing_states import FailingStates
 from accordant.prove.findings import DerivedLemmas, Findings, Unsettled
 from accordant.prove.lemmas.declaration import Declaration
@@ -42,6 +40,12 @@ from accordant.prove.options import VerifyOptions
 from accordant.prove.quorums.facts import prove_facts, usable
 from accordant.stopwatch import timed
 from accordant.verdict import Obligation
+
+_SHARE: Final = 0.7
+"""The share of the time that is left which a selection may take."""
+
+_DERIVATION: Final = 10.0
+"""The most work for reading candidate lemmas off the code."""
 
 _SAMPLING: Final = 0.1
 """The work of the walks that test some candidates."""
@@ -93,14 +97,13 @@ def select(
     before each attempt at an obligation. It is told whether one of a claim has failed, and whether
     candidates may exclude the steps that are known to fail without them.
     """
-    budget = Budget(options)
-    deadline = Deadline(budget.seconds(Stage.DERIVED))
+    deadline = Deadline(_SHARE * min(options.timeout, time_left()))
     observer.progress(0, 1, "deriving lemmas from the code")
     kept = tuple(claim for claim in one.model.properties if claim.name not in optional)
     # The same object keeps what the searches have compiled of it.
     required = structs.replace(one.model, properties=kept) if optional else one.model
     try:
-        flow = Flow(required, deadline.after_work(budget.derivation), options.cache)
+        flow = Flow(required, deadline.after_work(_DERIVATION), options.cache)
         found = first_candidates(flow, of_messages(one))
     except OutOfTime:
         if deadline.remaining > 0:  # the work ran out, which more time would not change
@@ -117,7 +120,7 @@ def select(
     if selection.failed and not findings.has_violation:
         more: list[Candidate] = []
         with suppress(OutOfTime):
-            limit = deadline.after_work(budget.derivation)
+            limit = deadline.after_work(_DERIVATION)
             more += supporting(flow, limit, offers.candidates_named(selection.dropped))
             more += further(flow, limit, of_loops(one))
         if not {*found}.issuperset(more):

@@ -30,7 +30,7 @@ def written_proof(state: SpecState) -> None:
     The lemmas that were derived for this very model count as written. Without these an outline is
     not tried, since it is written for them.
     """
-    one, options = state.one, state.first_options
+    one, options = state.one, state.options
     lemmas: Sequence[Declaration] = ()
     if selects_all(one.model, options.only) and Stage.CACHED not in options.skipped:
         lemmas = remembered(one, options.cache, DERIVED, needs_texts=options.needs_texts)
@@ -64,7 +64,7 @@ def derived_lemmas(state: SpecState) -> None:
 
     state.selected = chosen = selection.select(
         state.one,
-        state.first_options,
+        state.options,
         state.observer,
         state.findings,
         earlier=guesses.earlier_lemmas(state),
@@ -79,7 +79,7 @@ def verdicts(state: SpecState) -> None:
     """Verify the spec with the selected lemmas."""
     if state.report is not None:
         return
-    options = state.first_options
+    options = state.options
     chosen = state.selected or _past_false_invariants(state)
     # A known execution lacks the histories that a lemma may have added to the model.
     if chosen is None or (
@@ -118,7 +118,7 @@ def _past_false_invariants(state: SpecState) -> Selected | None:
         return None
     from accordant.pipeline.proof.stages.selection import select
 
-    earlier, options = guesses.earlier_lemmas(state), state.first_options
+    earlier, options = guesses.earlier_lemmas(state), state.options
     chosen = select(
         state.one, options, Observer(state.progress), state.findings, earlier=earlier, false=false
     )

@@ -1,0 +1,81 @@
+"""Novelty search on a pool of workers, with a seed for each of their processes.
+
+The pieces are short, since the obligations of the proof wait for the same workers.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from concurrent.futures import Future
+from contextlib import closing, contextmanager, suppress
+from dataclasses import dataclass
+from itertools import count
+from threading import Thread
+from typing import Final
+
+from accordant_common.workers.pool import Job, Piece, WorkerPool, WorkerPoolError
+
+from accordant.model.system import Model
+from accordant.modelcheck.instances.needs import Needs
+from accordant.modelcheck.portfolio import Search, SearchOptions
+from accordant.modelcheck.shallow import SHORTER
+from accordant.modelcheck.trace_transfer import Execution, by_name
+from accordant.native.build import using_cores
+
+_PIECE: Final = 0.5
+"""The work of one piece."""
+
+_FIRST_SEED: Final = 1_000_000
+"""The distance from the seeds that are used on this machine."""
+
+
+@dataclass(frozen=True, slots=True)
+class _Wanted:
+    model: Model
+    names: tuple[str, ...]
+    hints: tuple[Needs, ...]
+
+
+@contextmanager
+def searching(
+    pool: WorkerPool,
+    model: Model,
+    names: tuple[str, ...],
+    hints: tuple[Needs, ...],
+    seed: int,
+    keep: Callable[[Execution], None],
+) -> Iterator[None]:
+    """Search during the body. Another thread calls `keep` with the first violations, unconfirmed.
+
+    Workers that are lost only search less, so the search here continues without them.
+    """
+    job, stop = Job(_begin, _Wanted(model, names, hints)), Future[bytes | None]()
+
+    def listen() -> None:
+        pieces = map(Piece, count(seed + _FIRST_SEED))
+        with suppress(WorkerPoolError), closing(pool.share(job, pieces, stop=stop)) as answers:
+            found = next((one for _, one in answers if isinstance(one, list) and one), ())
+            for execution in found:
+                keep(execution)
+
+    thread = Thread(target=listen, name="workers' search", daemon=True)
+    thread.start()
+    try:
+        yield
+    finally:
+        stop.set_result(None)
+        thread.join()
+
+
+def _begin(wanted: _Wanted) -> Callable[[int], list[Execution]]:
+    """Return what continues the search of one process, which has the seed of its first piece."""
+    search: Search | None = None
+
+    def answer(seed: int) -> list[Execution]:
+        nonlocal search
+        options = SearchOptions(shorter=SHORTER, seed=seed)
+        search = search or Search(wanted.model, options, wanted.hints)
+        with using_cores(1):
+            return [by_name(found) for found in search.deep_violations(wanted.names, _PIECE)]
+
+    return answer
