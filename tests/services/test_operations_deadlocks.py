@@ -297,3 +297,25 @@ def test_two_imports_run_side_by_side_within_the_limit_on_advisory_locks(calls):
             assert rows(engine, locks) == [(advisory.LIMIT + 2,)] * 2  # the table's, and the flag
         assert rows(engine, "SELECT count(*) FROM entry") == [(2 * calls,)]
         assert rows(engine, "SELECT id FROM bank__store WHERE starts_with(id, 'lock')") == []
+
+
+def test_a_call_that_waits_for_an_import_holds_up_no_other():
+    def two_calls(n):
+        with engine.begin() as connection:
+            own = bank.store_on(connection)
+            own.enter(f"own {n}", f"own account {n}", 1)
+            own.enter(f"ref {size - 1 - n}", f"account {size - 1 - n}", 1)
+
+    size = advisory.LIMIT + 4
+    long_waits = """SELECT pid FROM pg_stat_activity WHERE datname = current_database()
+        AND wait_event_type = 'Lock' AND clock_timestamp() - query_start > interval '400ms'"""
+    with engine_with(bank.Base.metadata) as engine, ThreadPoolExecutor(3) as pool:
+        bank.store_on(engine).has("first")
+        with engine.begin() as importing:
+            for n in range(size):
+                bank.store_on(importing).enter(f"ref {n}", f"account {n}", 1)
+            calls = [pool.submit(two_calls, n) for n in range(2)]
+            wait_until(lambda: len(rows(engine, long_waits)) == 2)
+            assert pool.submit(bank.store_on(engine).has, "unrelated").result(20) is False
+        assert [one.result() for one in calls] == [None, None]
+        assert rows(engine, "SELECT count(*) FROM entry") == [(size + 2,)]

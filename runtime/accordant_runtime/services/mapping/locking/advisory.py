@@ -9,9 +9,9 @@ The two forms of a lock exclude each other, because each side first takes its ow
 tests the other. A test takes a lock and gives it back. Whoever has entries first shares the lock
 `_HAS_ENTRIES`, so a test of that one usually saves the test of the entries.
 
-A call only tries an entry, and never waits for one: the server would make it wait for the owner's
-whole transaction, even if the owner has rolled back to its savepoint and now waits itself. So a
-planned entry can be busy again. Such restarts end with the whole service (plan.py).
+A call only tries to take an entry. The server would make it wait for the owner's whole transaction,
+even if the owner has rolled back to its savepoint and now waits itself. It waits for an entry only
+with `awaiting`, which keeps no lock (plan.py).
 
 Settings of the transaction list what it has in both forms. A rollback restores them with the locks.
 """
@@ -20,7 +20,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Mapping, Sequence
-from typing import Final, NamedTuple
+from typing import Final, NamedTuple, TypeAlias
 
 from accordant_runtime.services.engines.postgresql_script import TURN
 from accordant_runtime.services.mapping.locking.plan import Rank
@@ -49,14 +49,14 @@ _WAIT: Final = _TAKE.format(
 _GIVE: Final = f"""SELECT set_config('accordant.wanted', $1, true) IS NULL,
     CASE WHEN $2::bool THEN pg_advisory_xact_lock_shared({_HAS_ENTRIES}) END IS NULL"""
 _ENTRIES: Final = f"""{TURN} DECLARE
-        usual text := current_setting('lock_timeout');
+        usual text := current_setting('lock_timeout'); keeps bool := {{1}}; patience text := {{2}};
         number int8; is_exclusive bool; is_entry bool; list text; mark text;
     BEGIN
-        PERFORM set_config('lock_timeout', '5ms', true);
+        PERFORM set_config('lock_timeout', coalesce(patience, usual), true);
         FOR number, is_exclusive, is_entry IN SELECT one ->> 0, one ->> 1, one ->> 2
             FROM json_array_elements(current_setting('accordant.wanted')::json) AS one
         LOOP
-            IF is_entry THEN
+            IF is_entry AND keeps THEN
                 list := 'accordant.entries_' || (number & 63);
                 mark := '(' || number || CASE WHEN is_exclusive THEN ')x' ELSE ')' END;
                 CONTINUE WHEN strpos(current_setting(list, true), mark) > 0;
@@ -75,11 +75,18 @@ _ENTRIES: Final = f"""{TURN} DECLARE
             END;
         END LOOP;
         PERFORM set_config('lock_timeout', usual, true), set_config('accordant.wanted', '', true);
-    EXCEPTION WHEN lock_not_available THEN NULL;
+    EXCEPTION WHEN lock_not_available THEN IF patience IS NULL THEN RAISE; END IF;
     END $turn$"""
 """An insert cannot merely try, so it gets a moment. The server logs no error that a block catches.
 The entries are spread over 64 lists, since each addition copies one."""
 _OUTCOME: Final = "SELECT CASE current_setting('accordant.wanted') WHEN '' THEN 'taken' END"
+
+_MOMENT: Final = "'5ms'"
+_BRIEFLY: Final = "'200ms'"
+"""Well below the second after which the server looks for a deadlock by default."""
+
+_Form: TypeAlias = tuple[int, bool, bool]
+"""A lock's number, and whether it is exclusive and an entry. Its other form is tested."""
 
 
 class Missing(NamedTuple):
@@ -124,13 +131,18 @@ class AdvisoryLocks:
 
     def trying(self, missing: Missing) -> list[Statement]:
         """Return what takes some locks if they are free."""
-        entries = self._on_entries(missing.entries, are_kept=True)
+        entries = self._on_entries(_forms(missing.entries, is_entry=True), _MOMENT, keeps=True)
         return self._on_memory(_TRY, missing.in_memory) + entries
 
     def testing(self, locks: Mapping[Rank, bool]) -> list[Statement]:
         """Return what tests the entries of some locks."""
-        with_values = {rank: x for rank, x in locks.items() if rank[0]}
-        return self._on_entries(with_values, are_kept=False)
+        return self._on_entries(_forms(locks, is_entry=False), _MOMENT)
+
+    def awaiting(self, missing: Missing, *, is_brief: bool) -> list[Statement]:
+        """Return what waits until no entry is in the way of some locks, and takes none of them."""
+        others = _forms(missing.in_memory | missing.entries, is_entry=False)
+        wanted = others + _forms(missing.entries, is_entry=True)
+        return self._on_entries(wanted, _BRIEFLY if is_brief else "NULL")
 
     def _on_memory(self, text: str, locks: dict[Rank, bool]) -> list[Statement]:
         if not locks:
@@ -139,11 +151,17 @@ class AdvisoryLocks:
         numbers, modes = [str(number) for _, number in locks], [*map(str, locks.values())]
         return [(text, [numbers, modes, held])]
 
-    def _on_entries(self, locks: Mapping[Rank, bool], *, are_kept: bool) -> list[Statement]:
-        if not locks:
+    def _on_entries(
+        self, wanted: Sequence[_Form], patience: str, *, keeps: bool = False
+    ) -> list[Statement]:
+        if not wanted:
             return []
-        wanted = json.dumps([(number, x, are_kept) for (_, number), x in locks.items()])
-        return [(_GIVE, [wanted, str(are_kept)]), (_ENTRIES.format(self._own), ()), (_OUTCOME, ())]
+        block = _ENTRIES.format(self._own, keeps, patience)
+        return [(_GIVE, [json.dumps(wanted), str(keeps)]), (block, ()), (_OUTCOME, ())]
+
+
+def _forms(locks: Mapping[Rank, bool], *, is_entry: bool) -> list[_Form]:
+    return [(number, x, is_entry) for (values, number), x in locks.items() if values]
 
 
 def outcomes(statements: Sequence[Statement], results: Sequence[Result]) -> set[str]:

@@ -7,19 +7,25 @@ test for another's entry (advisory.py). If a lock is `Busy`, the call rolls back
 which frees all that the attempt has locked. It adds what it has needed to the plan, and starts
 again. A node's calls share a plan, and roll their transaction back.
 
-No deadlock. Apart from entries, for which nobody waits, a call that waits for a lock has only
-earlier ones. So whoever has that lock either waits for a later one, or for none. The order has no
-cycle, so some call can always go on. This assumes that its transaction has no locks from before the
-call, and that the writes do not wait. A write can wait for a constraint, as when two calls insert
-the same value into a unique column. The try of an entry gives up after a few milliseconds.
+No deadlock. A call that waits for a lock has only earlier ones. So whoever has that lock either
+waits for a later one, or for none. The order has no cycle, so some call can always go on. This
+assumes that its transaction has no locks from before the call, and that the writes do not wait. A
+write can wait for a constraint, as when two calls insert the same value into a unique column.
+
+Entries. If a planned lock was busy because of an entry, the next attempt first waits for that
+entry, before it takes any lock. That wait lasts as long as the owner's transaction, even if the
+owner restarts and then needs the whole service, which the waiting call shares. So it is brief at
+first, and ends in a restart. Only if the entry is then still there, as that of an import is, does
+the call wait without a limit. The server can thus find a real deadlock between two imports. It can
+also find one with an owner that has just restarted, but rarely, and the call is then tried again.
 
 A call ends. Each restart adds the busy lock to the plan, and a later attempt can find that one busy
 only because of an entry. While the rows stay the same, an operation needs the same finitely many
-locks. But other calls may keep changing what it needs, and an entry lasts until its transaction
-ends. So after `RESTARTS` restarts the plan is the whole service: that waits for all other calls and
-keeps new ones out, so none of them has a lock any more. The call then waits for any row that other
-code has locked, and does not restart for that either. A call whose locks change with `now` ends in
-the same way (service.py).
+locks. But other calls may keep changing what it needs, or keep making entries. So after `RESTARTS`
+restarts the plan is the whole service: that waits for all other calls and keeps new ones out, so
+none of them has a lock any more. The call then waits for any row that other code has locked, and
+does not restart for that either. A call whose locks change with `now` ends in the same way
+(service.py).
 
 An earlier call leaves its transaction with a shared lock on the service's own table. So two such
 transactions deadlock if both need the whole service, even if they have no row in common.
@@ -65,7 +71,8 @@ class Plan:
     """Advisory `locks`, each exclusive or not, the keys of `rows`, and the values of `guards`.
 
     The last two are by the SQL name of a mapped table, so a plan outlasts a new start of the
-    service.
+    service. It `has_met_entry` once a planned lock was busy, and `is_behind_entry` if a brief wait
+    for that was in vain.
     """
 
     def __init__(self, needs: Iterable[Need] = ()) -> None:
@@ -73,6 +80,7 @@ class Plan:
         self.rows: dict[str, set[RowId]] = defaultdict(set)
         self.guards: dict[str, set[Any]] = defaultdict(set)
         self.restarts = 0
+        self.has_met_entry = self.is_behind_entry = False
         self.add(needs)
 
     @property

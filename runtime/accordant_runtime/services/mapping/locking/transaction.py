@@ -26,7 +26,14 @@ from accordant_runtime.services.mapping.locking.plan import Busy, Need, Plan, Ra
 from accordant_runtime.services.mapping.locking.row_locks import RowLocks, lookups, possible
 from accordant_runtime.services.mapping.transaction import MappedTransaction
 from accordant_runtime.services.sql.tables import Keys, Table
-from accordant_runtime.services.sql.transaction import Database, Read, Result, Statement, Violation
+from accordant_runtime.services.sql.transaction import (
+    Conflict,
+    Database,
+    Read,
+    Result,
+    Statement,
+    Violation,
+)
 
 _NO_WAIT: Final = " SKIP LOCKED"
 
@@ -63,8 +70,21 @@ class LockingTransaction(MappedTransaction):
         self._unused: dict[tuple[object, ...], list[object]] = {}
 
     def take(self) -> None:
-        """Wait for the planned locks, but only try their entries. Read the planned rows."""
-        missing = self._missing(self._plan.locks)
+        """Wait for the planned locks, and read the planned rows."""
+        plan, missing = self._plan, self._missing(self._plan.locks)
+        if plan.has_met_entry:
+            awaiting = self._advisory.awaiting(missing, is_brief=not plan.is_behind_entry)
+            plan.is_behind_entry = "busy" in outcomes(awaiting, self._run(awaiting))
+            if plan.is_behind_entry:
+                raise Busy
+        try:
+            self._take(missing)
+        except Busy:
+            plan.has_met_entry = True
+            raise
+
+    def _take(self, missing: Missing) -> None:
+        """Raises `Busy` only because of an entry."""
         first = self._advisory.waiting(missing)
         waiting = self._row_locks.waiting(self._plan)
         if missing.entries:
@@ -91,7 +111,12 @@ class LockingTransaction(MappedTransaction):
         if plan.restarts:
             rows = (one.statement for one in self._row_locks.waiting(plan))
             self._run([*self._advisory.waiting(self._missing(plan.locks)), *rows, (WAITED, ())])
-        self._try(plan)
+        try:
+            self._try(plan)
+        except Busy:
+            if plan.restarts:  # it has waited for all but entries, and now gives way to those
+                raise Conflict("an entry is locked") from None
+            raise
         for name, table in self._row_locks.tables.items():
             with suppress(Violation):  # as above
                 self._fetch(table, plan.rows.get(name, ()))
