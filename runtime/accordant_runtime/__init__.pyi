@@ -33,7 +33,8 @@ from accordant_runtime.schedule import Schedule
 from accordant_runtime.schedule import dumps as dump_schedule
 from accordant_runtime.schedule import loads as load_schedule
 from accordant_runtime.services.connection import CallRefused, ServiceError, Unknown
-from accordant_runtime.services.mapping.declared import Converted, Rows, Tables
+from accordant_runtime.services.mapping.declared import Tables
+from accordant_runtime.services.mapping.rows import Converted, Rows
 from accordant_runtime.simulation.faults import DEFAULT_FAULTS, NO_FAULTS, Faults
 from accordant_runtime.simulation.observer import Observer
 from accordant_runtime.simulation.replay import replay as replay_schedule

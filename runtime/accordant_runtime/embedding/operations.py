@@ -20,11 +20,12 @@ from accordant_runtime.payload_boundary import converter
 from accordant_runtime.payloads import PayloadError, pack, unpack
 from accordant_runtime.services.declaration import Declaration, Operation
 from accordant_runtime.services.mapping.conversions import OWN_CLASSES
-from accordant_runtime.services.mapping.declared import Rows, Tables
+from accordant_runtime.services.mapping.declared import Tables
 from accordant_runtime.services.mapping.locking.borrowed import Lender
 from accordant_runtime.services.mapping.locking.direct import DirectCalls
 from accordant_runtime.services.mapping.locking.service import offered
 from accordant_runtime.services.mapping.place import is_of_django, refusing
+from accordant_runtime.services.mapping.rows import Rows
 from accordant_runtime.types import (
     EnumShape,
     ListShape,

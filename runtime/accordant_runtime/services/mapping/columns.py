@@ -18,9 +18,9 @@ from typing import Any, Final
 
 from accordant_runtime.services.mapping.compiler import Slot
 from accordant_runtime.services.mapping.conversions import EPOCH, Unfit, conversion
-from accordant_runtime.services.mapping.declared import Converted
 from accordant_runtime.services.mapping.dialect import Dialect, StoredColumn, Wire
 from accordant_runtime.services.mapping.models import SESSION_ZONE, Convert, Field, Kind, Misfit
+from accordant_runtime.services.mapping.rows import Converted
 from accordant_runtime.services.spellings.splitting import canonical
 from accordant_runtime.services.sql.transaction import Violation
 from accordant_runtime.types import IntegerShape, IntShape, OptionShape, Shape

@@ -11,8 +11,8 @@ from typing import Any, Final, NamedTuple
 from uuid import UUID
 
 from accordant_runtime.payloads import PayloadError, pack, unpack
-from accordant_runtime.services.mapping.declared import Converted
 from accordant_runtime.services.mapping.models import TIMES, Convert, Field, Kind, Misfit
+from accordant_runtime.services.mapping.rows import Converted
 from accordant_runtime.types import (
     BoolShape,
     EnumShape,

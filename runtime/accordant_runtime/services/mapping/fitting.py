@@ -12,7 +12,6 @@ from accordant_runtime.services.declaration import Declaration
 from accordant_runtime.services.mapping.changes import new_batch
 from accordant_runtime.services.mapping.columns import Column
 from accordant_runtime.services.mapping.compiler import Compiler
-from accordant_runtime.services.mapping.declared import Converted, Rows
 from accordant_runtime.services.mapping.dialect import (
     Dialect,
     StoredColumn,
@@ -34,6 +33,7 @@ from accordant_runtime.services.mapping.models import Field, Kind, Misfit, Model
 from accordant_runtime.services.mapping.numbers import check_numbers, is_numbered, plan_numbers
 from accordant_runtime.services.mapping.queries import Where
 from accordant_runtime.services.mapping.relations import Relations
+from accordant_runtime.services.mapping.rows import Converted, Rows
 from accordant_runtime.services.mapping.statements import NEVER, Expression, Select
 from accordant_runtime.services.mapping.usage import Usage
 from accordant_runtime.services.spellings.compared import Compared, Spellings

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from accordant_runtime.services.declaration import Declaration
-from accordant_runtime.services.mapping.declared import Rows
 from accordant_runtime.services.mapping.dialect import quoted
 from accordant_runtime.services.mapping.layout import Guard, MappedTable
 from accordant_runtime.services.mapping.library import Library
 from accordant_runtime.services.mapping.models import Misfit
+from accordant_runtime.services.mapping.rows import Rows
 
 
 def add_guard(declaration: Declaration, table: MappedTable, rows: Rows, library: Library) -> None:

@@ -33,22 +33,22 @@ from accordant_runtime.services.mapping import (
 from accordant_runtime.services.mapping.connection import MappedConnection, MappedTransactions
 from accordant_runtime.services.mapping.declared import (
     SCHEME,
-    Rows,
     Tables,
+    guard_writes,
     is_mapped,
     is_waived,
     migrated_tables,
 )
-from accordant_runtime.services.mapping.declared import is_of_django as is_of_django
 from accordant_runtime.services.mapping.dialect import Dialect, Run, TableName
 from accordant_runtime.services.mapping.fitting import Neighbour, fit
 from accordant_runtime.services.mapping.layout import Variable
 from accordant_runtime.services.mapping.library import Library
 from accordant_runtime.services.mapping.locking.service import LockingTransactions, offered
 from accordant_runtime.services.mapping.models import Misfit, Model
+from accordant_runtime.services.mapping.rows import Rows
+from accordant_runtime.services.mapping.rows import is_of_django as is_of_django
 from accordant_runtime.services.mapping.usage import usage_of
 from accordant_runtime.services.mapping.whole_state import read_variables
-from accordant_runtime.services.mapping.write_guard import protect
 from accordant_runtime.services.snapshots import Reading, Snapshot
 from accordant_runtime.services.spellings.compared import Compared
 from accordant_runtime.services.sql.database_urls import (
@@ -73,7 +73,7 @@ async def connect(declaration: Declaration, place: str | Tables, caller: Caller)
         tables, library = resolved(place)
         if declaration.is_bucket:
             raise Misfit("a bucket has no variables to map; give it a URL")
-        protect(declaration, tables)
+        guard_writes(declaration, tables)
         url = _url(tables, library)
         neighbours = [*neighbours_of(declaration, library, caller.places)]
         locks = bool(offered(declaration))

@@ -10,28 +10,39 @@ from collections.abc import Collection, Iterable
 from contextlib import suppress
 from dataclasses import dataclass
 from importlib import import_module
-from typing import Literal
+from typing import Literal, Protocol
 
 from accordant_runtime.services.connection import ServiceError
 from accordant_runtime.services.declaration import Declaration
-from accordant_runtime.services.mapping.declared import Tables, is_of_django, is_waived
 from accordant_runtime.services.mapping.fitting import given_columns
 from accordant_runtime.services.mapping.models import Misfit
+from accordant_runtime.services.mapping.rows import Rows, is_of_django
+
+
+class Place(Protocol):
+    """What a guard reads of a `Tables`."""
+
+    database: object
+    variables: dict[str, Rows]
 
 
 @dataclass(frozen=True)
 class Guard:
-    """Protects a `variable` of a `service`, which is in some `columns` of one table."""
+    """Protects a `variable` of a `service`, which is in some `columns` of one table.
+
+    `waived` is the set of the safeguards that are off, to which the user may still add.
+    """
 
     service: str
     variable: str
-    tables: Tables
+    tables: Place
     columns: Collection[str]
+    waived: Collection[str]
 
     @property
     def is_on(self) -> bool:
         """Whether the user has not waived it."""
-        return not is_waived(self.tables, "guard")
+        return "guard" not in self.waived
 
     def forbids(self, write: Literal["update", "delete"]) -> bool:
         """Whether other code must not make such a write."""
@@ -61,7 +72,7 @@ class Guard:
         )
 
 
-def protect(declaration: Declaration, tables: Tables) -> None:
+def protect(declaration: Declaration, tables: Place, waived: Collection[str]) -> None:
     """Guard the mapped variables in this process, in place of an earlier mapping of theirs."""
     for name, rows in tables.variables.items():
         library = "django" if is_of_django(rows.model) else "sqlalchemy"
@@ -69,7 +80,7 @@ def protect(declaration: Declaration, tables: Tables) -> None:
             guards = import_module(f"{__package__}.{library}_guard")
             given = given_columns(declaration, name, rows)
             columns = guards.column_names(rows.model, given)
-            guards.add(rows.model, Guard(declaration.name, name, tables, columns))
+            guards.add(rows.model, Guard(declaration.name, name, tables, columns, waived))
 
 
 def check_update(guards: Iterable[Guard], table: str, columns: Collection[str]) -> None:

@@ -24,7 +24,7 @@ from accordant_runtime.services.identity import check_still_admitted, parse_iden
 from accordant_runtime.services.indexing.indexes import Searcher
 from accordant_runtime.services.mapping import first_start
 from accordant_runtime.services.mapping.connection import Outdated
-from accordant_runtime.services.mapping.declared import Tables, committed_calls
+from accordant_runtime.services.mapping.declared import Tables, committed_calls, guard_writes
 from accordant_runtime.services.mapping.dialect import quoted, reason_of
 from accordant_runtime.services.mapping.layout import MappedTable, RowId
 from accordant_runtime.services.mapping.locking import restores
@@ -41,7 +41,6 @@ from accordant_runtime.services.mapping.locking.service import LockingTransactio
 from accordant_runtime.services.mapping.locking.transaction import LockingTransaction
 from accordant_runtime.services.mapping.models import Misfit
 from accordant_runtime.services.mapping.place import neighbours_of, refusing, resolved
-from accordant_runtime.services.mapping.write_guard import protect
 from accordant_runtime.services.sql.database import Begun, Effects, QueuedCall
 from accordant_runtime.services.sql.tables import table_name
 from accordant_runtime.services.sql.transaction import (
@@ -82,7 +81,7 @@ class DirectCalls:
         self._caller = Caller(declaration.name, logger, is_probe=True)
         self._idle: dict[Hashable, list[_Worker]] = {}
         self._instances: set[str] = set()
-        protect(declaration, tables)
+        guard_writes(declaration, tables)
 
     def call(self, lender: Lender, operation: str, arguments: Values) -> object:
         """Run an operation, and return its result. If it raises, it has had no effect.
