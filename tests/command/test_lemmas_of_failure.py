@@ -59,7 +59,6 @@ def written(text):
 def after_inference(monkeypatch, text, found, **options):
     """Return the result of `verify` if inference ends with what is `found`."""
     monkeypatch.setattr(inference, "_find", lambda *_: found)
-    monkeypatch.setattr(inference, "_attempts", lambda *_: found)
     return accordant.verify(written(text), search=0.1, jobs=1, cache=False, **options)
 
 
@@ -75,8 +74,7 @@ def test_the_step_after_inference_satisfies_the_derived_lemmas_which_are_listed(
     failure = result.data["failure"]
     assert int(re.search(r"Restock\((-?\d+)\)", failure["relevant"]["step"])[1]) > 0
     assert failure["lemmas"][0]["name"] == "unrelated"
-    assert "  lemmas      Store.sold <= 5\n" in result.text
-    assert re.search(r"\n {14}.*sent Restock\(.* implies ", result.text)
+    assert any(re.search(r"sent Restock\(.* implies", one["text"]) for one in failure["lemmas"])
     assert not any(lemma["name"] in result.text for lemma in failure["lemmas"])
 
 
@@ -138,7 +136,7 @@ def test_a_long_list_of_lemmas_is_whole_only_with_details(monkeypatch):
         for n in range(1, 13)
     ]
     short = after_inference(monkeypatch, RELAY, gave_up(*many, reason=STALLED, stalled=True))
-    assert re.search(r"\n {14}and \d more, which `--details` lists\n", short.text)
+    assert "sent First implies" not in short.text
     assert "own_" not in short.text
     assert "gave up: nothing had improved for a while" in short.text
     assert "--timeout" not in short.data["failure"]["command"]

@@ -57,6 +57,14 @@ def test_a_store_is_proved_in_each_spelling(name: str) -> None:
     assert accordant.verify(spec, infer=False, search=0.1, jobs=1, cache=False, timeout=3000).ok
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize("name", ["cas_store", "cas_store_named", "cas_store_records"])
+def test_a_quick_round_proves_the_store_in_each_spelling_without_lemmas(name: str) -> None:
+    result = accordant.verify(SPECS / f"{name}.accord", quick=True, jobs=1, cache=False)
+    assert result.ok
+    assert "derived" not in result.text
+
+
 def test_a_projection_proves_that_somebody_has_sent_a_message_but_not_who() -> None:
     work = work_of(compile_text(TOLD).model, ())
     engines = Engines(Theory.of(work), 0)

@@ -209,6 +209,12 @@ class CounterexampleFinder:
             return None
         return None if first is None else self._finished(first, obligation, deadline)
 
+    def confirms(self, obligation: Obligation, found: Counterexample) -> bool:
+        """Whether a counterexample under other hypotheses is one here, by both evaluators."""
+        if is_one := refutes(self.context, obligation, found):
+            confirmed_counterexample(self.context, obligation, found)
+        return is_one
+
     def has_counterexample(self, obligation: Obligation, work: float) -> bool:
         """Whether `find` would succeed. The state is neither minimised nor checked: only a hint."""
         model, deadline = self.context.model, allowance(work)

@@ -9,7 +9,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Protocol
 
-from accordant.verdict import Key, Reachable
+from accordant.verdict import Counterexample, Key, Reachable
 
 if TYPE_CHECKING:
     from accordant.model.system import Eventuality, Model, Property, Scenario
@@ -78,3 +78,5 @@ class DerivedLemmas:
     likely: tuple[Property, ...] = ()
     """Unproved ones, which a counterexample to induction satisfies if it can."""
     unsettled: Unsettled | None = None
+    steps: Mapping[Key, Counterexample] = field(default_factory=dict)
+    """Failing steps from states that satisfy all candidates which were not dropped."""

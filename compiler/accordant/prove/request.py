@@ -66,3 +66,5 @@ class Stopping:
     """Once a goal has failed, the others of its property are not asked."""
     is_ended: Callable[[], bool] = lambda: False
     """Once this is true after an answer, no other goal is asked."""
+    may_hold: Callable[[Key], bool] = lambda key: False
+    """Whether a goal that a rationed turn has left open is worth the `deep` effort."""

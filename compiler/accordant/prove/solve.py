@@ -201,6 +201,7 @@ class _Run:
         self._cache = resources.cache or RunCache(None)
         self._effort = strategy.effort
         self._patience = stopping.patience
+        self._may_hold = stopping.may_hold
         self._suspects = strategy.suspects
         self._usable = work.names
         self._initial = frozenset(axiom.digest for axiom in work.axioms).union(
@@ -294,6 +295,9 @@ class _Run:
                 for turn, finding in findings:
                     is_brief = turn.work < math.inf
                     turn.failed.update(finding.failed)
+                    if self._deepens(turn, finding):
+                        waiting.appendleft(turn._replace(is_deep=True))
+                        continue
                     if finding.status != "unsat":
                         key = turn.goal.obligation.key
                         self._policy.charge(key, finding.work, is_long=not is_brief)
@@ -311,6 +315,12 @@ class _Run:
             yield Answer(goal, POSTPONED, (), postponed[goal]), 0.0
         for goal in self._left_out:
             yield Answer(goal, LEFT_FOR_LATER, (), 0.0), 0.0
+
+    def _deepens(self, turn: _Turn, finding: Finding) -> bool:
+        """Whether a long turn of a quick round is followed by the `deep` effort."""
+        is_long = self._policy.is_rationed and turn.work == math.inf and not turn.is_deep
+        is_open = finding.status in ("unknown", "late") and self._end.remaining > 0
+        return is_long and is_open and self._may_hold(turn.goal.obligation.key)
 
     def _answer(self, goal: Goal, finding: Finding, seconds: float) -> Answer:
         outcome: Outcome = Unknown(finding.reason, cause=finding.cause)
@@ -346,7 +356,8 @@ class _Run:
 
         task, left = turn.goal.task, self._end.seconds_left
         near = self._cache.near(task.digest)
-        effort, work = self._policy.turn(self._effort, turn.work, len(self.open))
+        wanted = "deep" if turn.is_deep else self._effort
+        effort, work = self._policy.turn(wanted, turn.work, len(self.open))
         without: frozenset[str] = frozenset()
         if self._policy.is_rationed:
             claims = frozenset(one.name for one in self._work.source.model.properties)
@@ -405,3 +416,4 @@ class _Turn(NamedTuple):
     goal: Goal
     work: float
     failed: Failures
+    is_deep: bool = False

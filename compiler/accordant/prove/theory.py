@@ -21,12 +21,14 @@ Effort = Literal[
     "high only",
     "highest only",
     "z3 only",
+    "deep",
 ]
 """How much is tried, least first. `minimal` is for attempts that are expected to fail often, such
 as those with few candidate lemmas, or without hints. `low` is `normal` with small budgets.
 
 `high only` and `highest only` leave out the attempts of the effort before, which have failed.
-`z3 only` is `normal` without model-based instantiation."""
+`z3 only` is `normal` without model-based instantiation. `deep` is one attempt with a large budget,
+for a quick round that has found no failing step."""
 
 
 Failures: TypeAlias = dict[str, tuple[Literal["sat", "unknown"], str]]

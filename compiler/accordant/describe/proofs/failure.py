@@ -11,9 +11,20 @@ from accordant.describe.counterexamples.calls import part_of, title
 from accordant.describe.proofs.graph import Node, needed_by, proof_graph, results_of
 from accordant.describe.proofs.hidden_exists import hidden_exists
 from accordant.describe.proofs.late_effects import late_effects
-from accordant.describe.proofs.next_line import assert_to_write, invariant_to_write, step_name
+from accordant.describe.proofs.next_line import (
+    assert_to_write,
+    failing_conjunct,
+    invariant_to_write,
+    step_name,
+)
 from accordant.describe.proofs.open_claims import failing_steps, stated_name
-from accordant.describe.proofs.outline_advice import ADD, already_excluded, line_of, remedy
+from accordant.describe.proofs.outline_advice import (
+    ADD,
+    already_excluded,
+    line_of,
+    of_other_task,
+    remedy,
+)
 from accordant.model.bookkeeping import is_bookkeeping
 from accordant.model.system import Action, Model
 from accordant.prove.obligations import uses_sums
@@ -37,6 +48,8 @@ _SEARCH_TOO = (
 )
 
 _OUTLINES = "See `accordant guide prove-a-service`."
+
+_ROUNDS = "Try each edit with `verify --quick`, which takes seconds."
 
 _FACT_FOUND = (
     "The proof needs a `fact` about these quorums. The fact below is proved from their "
@@ -122,7 +135,9 @@ def failure_of(report: Report, path: str) -> Failure | None:
         is_unsaid = _is_late(report, chosen) and last != _SEARCH_TOO
         unsearched = _unsearched(report, search) if is_unsaid else ""
         spellings = (*report.inferred.spellings, _other_spelling(report, chosen))
-        advice = " ".join(filter(None, (first, *spellings, unsearched, last)))
+        has_step = chosen is not None and isinstance(chosen.verdict, Refuted)
+        rounds = _ROUNDS * (has_step and not report.not_tried and "--quick" not in options)
+        advice = " ".join(filter(None, (first, *spellings, rounds, unsearched, last)))
     line = common.command(command, path, *options)
     return Failure(report, nodes, chosen, others, search, searched, advice, line)
 
@@ -237,12 +252,14 @@ def _what_to_write(
     claim = stated_name(node) or "a lemma"
     claim = f"`{claim}`" if claim.isidentifier() else claim
     state = "fails" if isinstance(chosen.verdict, Refuted) else "is undecided"
-    subject = f"The proof of {claim} {state} in {step_name(model, chosen.obligation.action)}."
+    place = step_name(model, chosen.obligation.action) + failing_conjunct(model, chosen)
+    subject = f"The proof of {claim} {state} in {place}."
     if (lemma := report.inferred.excluding) and isinstance(chosen.verdict, Refuted):
         return f"{subject} {_EXCLUDING.format(lemma)} {nearly}".rstrip()
     open_ = (chosen, *(result for one in nodes.values() for result in one.open))
     if not _is_late(report, chosen) and (advice := late_effects(report.model, open_)):
-        return f"{subject} {advice}"
+        own = of_other_task(report.model, node.span, chosen.obligation.action)
+        return f"{subject} {advice}" + f" Or {own}." * bool(own)
     if chosen.part is not None:
         advice = assert_to_write(model, chosen.obligation, chosen.part)
         return f"{subject} {advice} {nearly}".rstrip()
@@ -251,8 +268,8 @@ def _what_to_write(
 
 def _line_for(report: Report, chosen: ObligationResult, nodes: Mapping[str, Node]) -> str:
     """Return what to write for an obligation that has failed, or is undecided as a whole."""
-    obligation, node = chosen.obligation, nodes[chosen.obligation.name]
-    model, action = _model_with(report, node), obligation.action
+    node = nodes[chosen.obligation.name]
+    model, action = _model_with(report, node), chosen.obligation.action
     if chosen.lacks_fact and uses_sums(report.model):
         return (
             "The prover does not relate a count to a quorum. Keep the nodes in a set, and test "
@@ -266,12 +283,15 @@ def _line_for(report: Report, chosen: ObligationResult, nodes: Mapping[str, Node
     if action is None:
         return "Correct the claim or the initial values."
     if not isinstance(chosen.verdict, Refuted):
-        return f"Such a step usually lacks an invariant. {invariant_to_write(model, obligation)}"
+        return f"Such a step usually lacks an invariant. {invariant_to_write(model, chosen)}"
     found = chosen.verdict.counterexample
     condition = "If the state before the step is unreachable,"
-    advice = already_excluded(report, node.span, found) or remedy(report.model, node.span, action)
+    advice = remedy(report.model, node.span, action)
+    if own := of_other_task(report.model, node.span, action):
+        advice = f"{own}, or {advice}"
+    advice = already_excluded(report, node.span, found) or advice
     if advice == ADD:
-        return f"{condition} exclude it. {invariant_to_write(model, obligation)}"
+        return f"{condition} exclude it. {invariant_to_write(model, chosen)}"
     later = _later_violation(report, node, nodes)
     sentences = later, f"{condition} {advice}.", _OUTLINES
     return " ".join(filter(None, sentences))
@@ -308,7 +328,9 @@ def _what_to_run(
         return _more_time(report, "Inference may still find the missing invariant.")
     if not (inferred.reason or is_quick or has_tasks):
         return "Or let inference look for it:", "infer"
-    return "A full run also searches longer for a bug:" if is_quick else "Then run:", "verify"
+    if is_quick:
+        return "A full run also searches longer for a bug:", "verify"
+    return "Then run:", "verify", "--quick"
 
 
 def _more_time(report: Report, cause: str) -> tuple[str, ...]:

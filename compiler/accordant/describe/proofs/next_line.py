@@ -9,10 +9,13 @@ from collections.abc import Iterable, Sequence
 from contextlib import suppress
 
 from accordant.describe.counterexamples.calls import title
+from accordant.finite.evaluate import TooManyIntegers, evaluate
+from accordant.model.bookkeeping import is_bookkeeping
 from accordant.model.system import Action, Assertion, Branch, Model, Property
-from accordant.model.term import Quantified, Symbol, Term, Var, conjunction, symbols_of
+from accordant.model.term import Implies, Quantified, Symbol, Term, Var, conjunction, symbols_of
+from accordant.prove.splitting import conjuncts_of
 from accordant.report.text.instances import a_few
-from accordant.verdict import Obligation, OpenPart
+from accordant.verdict import Obligation, ObligationResult, OpenPart, Refuted
 
 
 def step_name(model: Model, action: Action | None) -> str:
@@ -23,11 +26,33 @@ def step_name(model: Model, action: Action | None) -> str:
     return title(model, action) or f"{action.name}{place}"
 
 
-def invariant_to_write(model: Model, obligation: Obligation) -> str:
+def failing_conjunct(model: Model, result: ObligationResult) -> str:
+    """Return words that name the conjunct which a failing step breaks, if the claim has several."""
+    piece = _false_part(model, result)
+    conclusion = "" if piece == _claim(model, result.obligation) else _conclusion(model, piece)
+    is_readable = conclusion and not is_bookkeeping(model, conclusion)
+    return f", on the conjunct `{conclusion}`" if is_readable else ""
+
+
+def _false_part(model: Model, result: ObligationResult) -> Term:
+    """Return the first conjunct of a claim that its counterexample violates, or else the claim."""
+    claim = _claim(model, result.obligation)
+    pieces = [*conjuncts_of(claim)]
+    if not isinstance(result.verdict, Refuted) or len(pieces) == 1:
+        return claim
+    found = result.verdict.counterexample
+    arguments = found.step.arguments if found.step is not None and found.after is None else {}
+    with suppress(TooManyIntegers):
+        state = found.after or found.before
+        return next((one for one in pieces if not evaluate(one, state, arguments)), claim)
+    return claim
+
+
+def invariant_to_write(model: Model, result: ObligationResult) -> str:
     """Return a sentence on what a named invariant for a step has to be about."""
     return (
         f"At the end of the spec, write an `invariant` with what must hold"
-        f"{_of(symbols_of(_claim(model, obligation)))} before this step "
+        f"{_of(symbols_of(_false_part(model, result)))} before this step "
         "(`accordant try-lemmas` tests candidates)."
     )
 
@@ -37,7 +62,7 @@ def assert_to_write(model: Model, obligation: Obligation, part: OpenPart) -> str
     action = obligation.action
     assert action is not None
     piece = _claim(model, obligation) if part.conjunct is None else part.conjunct
-    conclusion = _closed(model, piece).rpartition(" implies ")[2]
+    conclusion = _conclusion(model, piece)
     limits = [f"where {' and '.join(map(_condition, part.branches))}"] if part.branches else []
     if part.conjunct is not None:
         limits.insert(0, f"on the conjunct `{conclusion}`" if conclusion else "on one conjunct")
@@ -72,8 +97,8 @@ def _place(action: Action, branches: Sequence[Branch]) -> str:
     return f"At the start of the handler in line {action.span.line}"
 
 
-def _closed(model: Model, formula: Term) -> str:
-    """Return a formula's body as text, with the spec's names; empty if it cannot be stated."""
+def _conclusion(model: Model, formula: Term) -> str:
+    """Return what a formula concludes, with the spec's names; empty if it cannot be stated."""
     from accordant.inference.printing.formulas import FormulaPrinter
     from accordant.inference.printing.values import Inexpressible
     from accordant.inference.printing.variables import name_variables
@@ -87,9 +112,12 @@ def _closed(model: Model, formula: Term) -> str:
             names[variable] = variable.name
             taken.add(variable.name)
     names |= name_variables([v for v in variables if v not in names], taken)
-    with suppress(Inexpressible):
-        return printer.render(formula, names)
-    return ""
+    while True:
+        with suppress(Inexpressible):
+            return printer.render(formula, names).rpartition(" implies ")[2]
+        if not isinstance(formula, Implies):
+            return ""
+        formula = formula.right  # it may be only the premise that has no text
 
 
 def _claim(model: Model, obligation: Obligation) -> Term:

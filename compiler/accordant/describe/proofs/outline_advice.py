@@ -67,6 +67,27 @@ def remedy(model: Model, claim: Span | None, action: Action | None) -> str:
     return _new(f"after line {site.span.line}")
 
 
+def of_other_task(model: Model, claim: Span | None, action: Action | None) -> str:
+    """Return what to write if a claim is an outline, and a step is not one of the waiting task.
+
+    Mostly that task knows something which rules the step out, and its outline does not say so.
+    """
+    outlines = [one for one in model.outlines if line_of(one.span) == line_of(claim)]
+    if not outlines or action is None:
+        return ""
+    own = [action]
+    if (part := part_of(model, action)) is not None and part[1] != "lands":
+        site = part[0]
+        tasks = (one for one in outlines if (one.role, one.task) == (site.role, site.task))
+        if any(site.label in outline.awaits for outline in tasks):
+            return ""
+        own += (one for one in model.actions if part_of(model, one) == (site, "answered"))
+    if any(line_of(one.span) == line_of(claim) for step in own for one in step.assertions):
+        return ""
+    line = outlines[0].span.line
+    return f"strengthen the `invariant` in line {line} with what the waiting task knows there"
+
+
 def line_of(span: Span | None) -> tuple[str, int] | None:
     """Return the file and line of a span. These stay the same when lemmas are appended."""
     return None if span is None else (span.source.path, span.line)
@@ -74,7 +95,7 @@ def line_of(span: Span | None) -> tuple[str, int] | None:
 
 def _before(model: Model, place: Span) -> str:
     if standing := _standing_before(model, place):
-        return f"{_strengthen([standing])} knows"
+        return f"{_strengthen([standing])} knows (or add a named one on the data)"
     return _new(f"before line {place.line}")
 
 

@@ -269,6 +269,7 @@ class Induction:
                     first_failure=parts or self.findings.has_violation,
                     spare=0.0 if parts else AFTER_VIOLATION,
                     is_ended=lambda: self.obstacle is not None,
+                    may_hold=self._may_hold,
                 ),
                 on_result=count,
             )
@@ -508,6 +509,13 @@ class Induction:
             if self._until is Until.OPEN:  # no greater effort will follow that could prove it
                 self.obstacle = self.obstacle or Obstacle()
 
+    def _may_hold(self, key: Key) -> bool:
+        """Whether the caller waits for a failure, and a glance finds none at an obligation."""
+        goal = next((one for one in self.work.goals if one.obligation.key == key), None)
+        if self._until is None or goal is None or not self._of_the_spec(goal.obligation):
+            return False
+        return self._counterexample(Answer(goal, POSTPONED, (), 0.0), self.policy.glance) is None
+
     def _first_steps(self, answers: list[Answer], found: _Found) -> None:
         """Give each open claim one failing step, as long as these are easy to find."""
         open_ = [
@@ -570,9 +578,12 @@ class Induction:
             self.observer.step(self.model, result)
 
     def _counterexample(self, answer: Answer, work: float) -> Refuted | None:
+        obligation = answer.obligation
+        known = self.lemmas.steps.get(obligation.key)
+        if known is not None and self.finder.confirms(obligation, known):
+            return Refuted(known)
         if work <= 0 or self._limit.remaining <= 0 or self.obstacle is not None:
             return None
-        obligation = answer.obligation
         self._searched.add(obligation.key)
         self.progress(0, 1, f"looking for a step that breaks {obligation.name}")
         choices = [pending] if (pending := self._pending(obligation)) else [self.lemmas.likely, ()]
@@ -717,6 +728,9 @@ class _Abstraction(Induction):
                 if goal.obligation.key == answer.obligation.key:
                     self.concrete._look_early(replace(answer, goal=goal))
                     self.obstacle = self.concrete.obstacle
+
+    def _may_hold(self, key: Key) -> bool:
+        return self.concrete._may_hold(key)
 
     def reusable(self, answers: Sequence[Answer]) -> dict[Key, Answer]:
         """Return the proofs that can stand beside those of the spec's own model.

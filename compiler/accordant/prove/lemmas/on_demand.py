@@ -25,6 +25,7 @@ import time
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence, Set
 from enum import IntEnum
 from functools import cached_property, partial
+from math import inf
 from typing import TYPE_CHECKING, Final, Literal, TypeAlias
 
 from accordant.cache import RunCache, key_of
@@ -66,6 +67,9 @@ _MANY: Final = 100
 
 _FEW_CLAIMS: Final = 6
 """A quick round that is stuck still gives so many hard claims to the prover."""
+
+_BEFORE_GLANCE: Final = 0.6
+"""The work for a hard claim in a quick round, before a look for a step and the `deep` effort."""
 
 _WRONG_GUESSES: Final = 1.5
 """In a hurried run, the work for further candidates that fail. Then no others are taken."""
@@ -137,6 +141,7 @@ class OnDemand(Fixpoint[str, Goal]):
         self._passes: dict[Goal, Pass] = {}
         self._ended = False
         self._has_hard_proof = False
+        self._examine: Examine = lambda obligation, assumed: None
         self.dropped: set[str] = set()
         self.failed: list[Obligation] = []
         self.postponed: set[str] = set()
@@ -167,6 +172,7 @@ class OnDemand(Fixpoint[str, Goal]):
         """
         start = meter().done
         self._patience = max(self._policy.patience, QUICK_PATIENCE)
+        self._examine = examine
         is_stopped = False
 
         def attempt(claims: Sequence[str]) -> Iterator[tuple[str, Goal]]:
@@ -211,7 +217,7 @@ class OnDemand(Fixpoint[str, Goal]):
                     return  # the claims that used it come first
                 else:
                     paused = meter().done
-                    is_final = not self._takes_from_reserve(goal, examine)
+                    is_final = not self._takes_from_reserve(goal)
                     start += meter().done - paused
                     if is_final:
                         yield name, goal
@@ -236,9 +242,9 @@ class OnDemand(Fixpoint[str, Goal]):
         proved = self._inductive(used & self._candidates.keys(), given)
         return {*proved} | self.postponed | (used & self.blamed.keys())
 
-    def _takes_from_reserve(self, goal: Goal, examine: Examine) -> bool:
+    def _takes_from_reserve(self, goal: Goal) -> bool:
         """Give a claim's failed goal further candidates, if there are any that can help."""
-        if (false := examine(goal.obligation, self._usable(goal))) is None:
+        if (false := self._examine(goal.obligation, self._usable(goal))) is None:
             relevant = self._light.relevant(goal, self._properties - self.dropped)
             if goal in self._with_reserve or relevant.isdisjoint(self.reserve):
                 return False
@@ -542,11 +548,15 @@ class OnDemand(Fixpoint[str, Goal]):
     def _by_prover(self, goal: Goal, given: Set[str], due: Pass, end: Deadline) -> _Result:
         cores: dict[frozenset[str], frozenset[str]] = {}  # their digests, by their names
 
-        def attempt(effort: Effort, candidates: Set[str]) -> frozenset[str] | None:
+        def attempt(
+            effort: Effort, candidates: Set[str], work: float = inf
+        ) -> frozenset[str] | None:
             usable = (self._properties - self._candidates.keys() - self.dropped) | candidates
             without = self._claims - self._light.relevant(goal, usable)
             failed = self._cache.failures(goal.task.digest)
-            finding = self._prover.prove(goal.task, effort, (), end, without, failed)
+            finding = self._prover.prove(
+                goal.task, effort, (), end.after_work(work), without, failed
+            )
             if finding.status != "unsat":
                 return None
             cores[names := self._names(finding.core, given)] = finding.core
@@ -561,7 +571,12 @@ class OnDemand(Fixpoint[str, Goal]):
             effort: Effort = "low" if was_hard else "normal"
             # Hard goals mostly need the same lemmas, and the other candidates only mislead.
             core = attempt(effort, given) if self._has_hard_proof else None
-            if core is None and (core := attempt(effort, live)) is not None:
+            if core is None and self._may_complete_round(goal) and not was_hard:
+                core = attempt(effort, live, _BEFORE_GLANCE)
+                if core is None and self._examine(goal.obligation, self._usable(goal)) is not None:
+                    return "fails"
+                core = attempt("deep", live) if core is None else core
+            if (core := attempt(effort, live) if core is None else core) is not None:
                 core = self._shrunk(goal, core, given, live - given, briefly)
             self._has_hard_proof |= core is not None
         if core is None:
@@ -569,6 +584,11 @@ class OnDemand(Fixpoint[str, Goal]):
         self._cache.store(goal.task.digest, cores[core], self._seals.of(goal.task))
         self._light.note_hard(goal, self._cache)
         return core
+
+    def _may_complete_round(self, goal: Goal) -> bool:
+        """Whether a goal is that of a claim, in a quick round in which none has failed yet."""
+        is_claim = goal.obligation.name not in self._candidates
+        return is_claim and self._policy.is_rationed and not self.failing
 
     def _with_fewest(self, goal: Goal, given: Set[str], attempt: _Attempt) -> frozenset[str] | None:
         """Return a proof with the `given` candidates, and as few others as will do."""

@@ -278,6 +278,8 @@ class Prover:
                 return counters or opened(task.formulas) != task.formulas
             case "wide":
                 return any(s.is_history and s.arguments.count(BOOL) > 1 for s in task.symbols)
+            case "no projections":
+                return not Projections(usable)
             case "heavy":  # not all properties are light
                 return len(selector.light(task, usable)) < len(usable)
         assert_never(row.when)

@@ -19,7 +19,7 @@ from accordant.report.text.plurals import plural
 from accordant.report.text.undecided import undecided_lines
 
 HEIGHT: Final = 27
-"""Lines at most, without lemmas and further open claims. Title and verdict make that 30."""
+"""Lines at most, without further open claims. Title and verdict make that 30."""
 
 CUT_SHORT: Final = "Provisional: time ran out in the search for lemmas that may exclude this step."
 
@@ -28,9 +28,6 @@ _MOST: Final = 46
 
 _NAMED: Final = 12
 """Lines at most for the further failing steps whose states there is no room for."""
-
-_LEMMA_LINES: Final = 8
-"""Lines at most for the proved lemmas."""
 
 _LABEL: Final = 14
 """The column in which the text after a label starts."""
@@ -89,30 +86,27 @@ def packed(items: Sequence[str], room: int, separator: str = ";") -> list[str]:
 def failure_lines(
     report: Verification, failure: Failure, width: int = WIDTH, hint: bool = False
 ) -> list[str]:
-    """Return the summary.
-
-    With `hint`, it lists some proved lemmas, and names the options of `verify` that show the rest.
-    """
+    """Return the summary. With `hint`, it names the options of `verify` that show more."""
     steps = report.failing_steps
     failing = {claim_name(step.claim) for step in steps}
     undecided = undecided_lines([o for o in failure.undecided if o.claim not in failing], width)
     ending = ["", *wrapped(f"Next: {failure.advice}", width), f"    {failure.command}"]
     ending = [*[""] * bool(undecided), *undecided, *ending, *wrapped(_HINT, width) * hint]
 
-    def summary(lemmas: Sequence[str], with_state: int) -> list[str]:
-        parts: list[Block | str] = [*_status(report, failure), *lemmas]
+    def summary(with_state: int) -> list[str]:
+        parts: list[Block | str] = [*_status(report, failure)]
         if steps:
             note = wrapped(CUT_SHORT, width) if failure.provisional else []
             parts += ["", *note, *step_parts(report, steps[0], width)]
         further = [*_other_steps(report, steps[1:], with_state, failure.provisional, width)]
-        height = HEIGHT + len(lemmas) + len(further) + len(undecided) + bool(undecided)
+        height = HEIGHT + len(further) + len(undecided) + bool(undecided)
         return [*fitted([*parts, *further], width, min(height, _MOST) - len(ending)), *ending]
 
-    # Each open claim matters more than the lemmas, and its step more than its state.
-    lines = summary(_lemma_lines(failure, width) if hint else [], len(steps))
-    for with_state in reversed(range(len(steps) + 1)):
+    # The step of each open claim matters more than its state.
+    lines = summary(len(steps))
+    for with_state in reversed(range(len(steps))):
         if len(lines) >= _MOST:
-            lines = summary([], with_state)
+            lines = summary(with_state)
     return lines
 
 
@@ -134,25 +128,6 @@ def _other_steps(
                 yield from block.lines(width)
     if rest := [broken(step) for step in steps[with_state:]]:
         yield from ("", *Block("also", rest, _NAMED, "").lines(width))
-
-
-def _lemma_lines(failure: Failure, width: int) -> list[str]:
-    """Return the formulas of the first few proved lemmas, and the number of the others.
-
-    Those about the prover's bookkeeping are only counted, since users write outlines instead.
-    """
-    is_hidden = {_formula(one.name, one.text): one.bookkeeping for one in failure.lemmas}
-    lines: list[str] = []
-    left = len(is_hidden)
-    for text in (text for text, hidden in is_hidden.items() if not hidden):
-        own = wrapped(text, width - _LABEL, rest="    ")
-        if len(lines) + len(own) > _LEMMA_LINES:
-            break
-        lines += own
-        left -= 1
-    if lines and left:
-        lines.append(f"and {left} more, which `--details` lists")
-    return _labelled("lemmas", lines)
 
 
 def _is_lemma(node: Node) -> bool:

@@ -1,7 +1,7 @@
 """The steps that break claims while their lemmas are still being selected.
 
-Such a step is shown at once, since it is mostly the answer. Its state also says which further
-candidates are worth a try: one that is true there cannot exclude the step.
+The state before such a step says which further candidates are worth a try: one that is true there
+cannot exclude the step. Once none is left that could, the step is shown, since it is the answer.
 """
 
 from __future__ import annotations
@@ -39,6 +39,7 @@ class FailingStates:
         self._work = _WORK
         self._chosen: dict[str, Key] = {}
         self._steps: dict[Key, Counterexample] = {}
+        self._shown: set[Key] = set()
         self._truth: dict[Key, dict[str, bool]] = {}
         """What is known of the properties in the state of each step."""
         self._finder: CounterexampleFinder | None = None
@@ -66,8 +67,19 @@ class FailingStates:
             return None
         self._steps[obligation.key] = found
         self._truth[obligation.key] = dict.fromkeys(assumed, True)
-        self._observer.step(finder.context.model, ObligationResult(obligation, Refuted(found), 0.0))
         return self._false(model, obligation.key)
+
+    def show(self, obligation: Obligation) -> None:
+        """Report the last step that was found for an obligation, which no candidate excludes."""
+        if self._finder is not None and obligation.key in self._steps.keys() - self._shown:
+            self._shown.add(obligation.key)
+            result = ObligationResult(obligation, Refuted(self._steps[obligation.key]), 0.0)
+            self._observer.step(self._finder.context.model, result)
+
+    def steps_in(self, model: Model) -> dict[Key, Counterexample]:
+        """Return the steps that were shown, if their states have the symbols of a model."""
+        is_same = self._finder is not None and self._finder.context.model.symbols == model.symbols
+        return {key: self._steps[key] for key in self._shown if is_same}
 
     def _finder_for(self, model: Model, facts: Sequence[Axiom]) -> CounterexampleFinder:
         """Return the same finder as before, unless a candidate has added a history to the model."""
@@ -78,6 +90,7 @@ class FailingStates:
             context = Context(structs.replace(model, properties=claims), claims, tuple(facts))
             self._finder = CounterexampleFinder(context, is_hurried=self._options.policy.is_hurried)
             self._steps.clear()
+            self._shown.clear()
         return self._finder
 
     def _look(self, finder: CounterexampleFinder, obligation: Obligation) -> Counterexample | None:

@@ -134,11 +134,8 @@ def _derived(state: SpecState, earlier: Sequence[Declaration]) -> Guess | None:
     found = try_with_derived(
         spec, lemmas, state.options, state.guessing, state.findings, Until.FAILURE
     )
-    if isinstance(found, Report):
-        return Guess(found, lemmas, inferred=False) if is_proved(found) else None
-    # After an edit this step is mostly the answer, long before new lemmas are selected.
-    if found.step is not None and found.step.obligation.name not in claim_names(lemmas):
-        state.observer.step(spec.model, found.step)
+    if isinstance(found, Report) and is_proved(found):
+        return Guess(found, lemmas, inferred=False)
     return None
 
 

@@ -188,6 +188,10 @@ class _Selector:
 
         def examine(obligation: Obligation, assumed: Set[str]) -> Set[str] | None:
             false = self._states.false_candidates(model, facts, obligation, assumed)
+            # Before there is a reserve, a candidate that is yet to be derived may exclude the step.
+            left = selection.reserve - selection.dropped
+            if reserve and false is not None and false.isdisjoint(left):
+                self._states.show(obligation)
             self._between_attempts(True, False)
             return false
 
@@ -268,6 +272,8 @@ class _Selector:
         """Return the spec with the lemmas that the last selection needs."""
         own = self._one.model
         needed = self._needed[selection]
+        for obligation in selection.failed:
+            self._states.show(obligation)
         self._options.policy.leave_open(selection.open_labels(self._roots))
         broken = _broken_outlines(own, selection, offers)
         if broken:  # so that only those of their obligations are reported which no lemma proves
@@ -290,6 +296,7 @@ class _Selector:
             postponed=frozenset(selection.postponed - proved),
             likely=tuple(claim for claim in properties if claim.name in likely - selection.reserve),
             unsettled=None if selection.has_ended else unsettled,
+            steps=self._states.steps_in(offers.spec.model),
         )
         return Selected(
             _without(offers.spec, {*offers.order, *offers.facts} - needed, broken),

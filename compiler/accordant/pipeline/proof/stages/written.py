@@ -46,7 +46,6 @@ def written_proof(state: SpecState) -> None:
     elif found.step is not None:
         state.failure, state.has_failed = found.step, True
         state.findings.suspects |= {found.step.obligation.key}
-        state.observer.step(spec.model, found.step)
 
 
 def derived_lemmas(state: SpecState) -> None:
