@@ -3,6 +3,7 @@
 from dataclasses import replace
 from types import SimpleNamespace
 
+from accordant.deadline import Deadline, budget
 from accordant.options.stages import Stage
 from accordant.pipeline.proof import claims
 from accordant.pipeline.proof.linearizable import with_objects
@@ -21,6 +22,7 @@ def decide_claims(model, options=None, observer=NOBODY, findings=None):
     """Prove first, so that the report has all failing steps, and search afterwards."""
 
     def decide(model, options, observer):
+        end = Deadline(options.timeout)
         state = SpecState(
             options=options,
             observer=observer,
@@ -31,7 +33,8 @@ def decide_claims(model, options=None, observer=NOBODY, findings=None):
         )
         written = replace(options, objects=False)
         state.conclude(claims.decide_claims(model, written, state.reporting, state.findings))
-        run(SEARCHES, state)
+        with budget(max(0.0, end.remaining)):
+            run(SEARCHES, state)
         report = report_with_answers(state)
         state.verdicts.finish(report)
         return report

@@ -98,7 +98,6 @@ def test_the_end_of_inference_is_announced_while_the_search_goes_on(
     monkeypatch.setattr(inference.Beside, "has_ended", False)
     monkeypatch.setattr(inference.Beside, "wait", lambda self, *limits: events.append("wait"))
     monkeypatch.setattr(inference.Beside, "catch_up", lambda self, work: None)
-    monkeypatch.setattr(inference, "_RETRIES", 0)
     result = run("verify", spec, "--jobs", "1")
     assert events[-2:] == ["infer", "wait"]
     assert "out of candidates for caused. Only the search for a bug goes on" in result.err

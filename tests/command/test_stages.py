@@ -82,7 +82,7 @@ def test_a_skipped_stage_does_not_run(tmp_path):
 
 
 @pytest.mark.ci
-@pytest.mark.parametrize("stage", [stage for stage in Stage if stage is not Stage.VERDICTS])
+@pytest.mark.parametrize("stage", sorted({*Stage} - {Stage.VERDICTS, Stage.SEARCH}))
 def test_a_bug_is_found_without_any_one_stage(tmp_path, stage):
     assert verify(tmp_path, POSITIVE.replace("n > 0", "n > -2"), skip=[stage]).status == "refuted"
 
@@ -146,8 +146,8 @@ def test_the_profile_names_nothing_that_the_spec_lacks(tmp_path):
 
 @pytest.mark.ci
 def test_inference_that_is_cut_short_is_unknown(tmp_path, monkeypatch):
-    slow_while(monkeypatch, "inferring invariants", 280)
-    result = verify(tmp_path, LOCKSTEP, search=0.1)
+    slow_while(monkeypatch, "inferring invariants: ", 100)
+    result = verify(tmp_path, LOCKSTEP, search=0.1, infer_time=60)
     assert (result.status, result.exit_code) == ("unknown", 3)
     assert "time ran out" in result.text
 

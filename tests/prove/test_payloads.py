@@ -14,6 +14,7 @@ from accordant.lower.payloads import abstract
 from accordant.model.term import INT
 from accordant.modelcheck.portfolio import Search
 from accordant.pipeline.proof.claims import VerifyOptions, try_claims
+from accordant.pipeline.proof.stages.of_spec import prove_without_inference
 from accordant.proofcheck.certificate import Refused, parse
 from accordant.proofcheck.check import Options
 from accordant.proofcheck.whole import check_certificate
@@ -152,7 +153,9 @@ WRONG = {
 
 @pytest.mark.parametrize("name", WRONG)
 def test_a_bug_that_depends_on_the_payload_is_refuted_with_its_values(name):
-    one, report = verified(WRONG[name], vacuity=False)
+    one = compile_text(WRONG[name])
+    assert abstracted(one.protocol, one.model) is not None
+    report = prove_without_inference(one, VerifyOptions(vacuity=False, stops_at_bugs=False))
     assert (report.status, report.abstracted) == ("refuted", False)
     sorts = {sort for found in report.executions for sort in found.trace.states[0].carriers}
     assert set() < sorts <= {declared.sort for declared in one.model.sorts}

@@ -53,7 +53,7 @@ ENGINES: Final[Sequence[Engine[SpecState]]] = (
     Engine(Stage.QUORUM_FACTS, inference.quorum_facts),
     Engine(Stage.SCENARIOS, searches.late_scenarios, time=0.4),
     Engine(Stage.INFERENCE, inference.inference),
-    Engine(Stage.SEARCH, searches.alone),
+    Engine(Stage.SEARCH, searches.alone, reports=True),
     Engine(Stage.PAST_INVARIANTS, past_invariants.search_open_claims, time=0.7, reports=True),
     Engine(Stage.LIVENESS, inference.liveness, weight=LIVENESS_WEIGHT),
 )

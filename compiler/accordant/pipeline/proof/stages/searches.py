@@ -73,7 +73,7 @@ def stuck_runs(state: SpecState) -> None:
 def late_scenarios(state: SpecState) -> None:
     """Give more work to undecided scenarios that expect the violation of an open claim."""
     report, open_ = state.report, state.open_claims
-    if report is None or not (state.is_full and report.scenarios and open_):
+    if report is None or report.status == "refuted" or not (state.is_full and report.scenarios):
         return
     from accordant.modelcheck.scenarios.check import decide, is_late
 

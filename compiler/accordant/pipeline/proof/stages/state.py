@@ -161,9 +161,13 @@ class SpecState(ProofState):
 
     @property
     def long_search(self) -> float:
-        """The most work for the search after that; infinite if only time ends it."""
+        """The most work for the search after that; infinite if only time ends it.
+
+        Once something is refuted there is a bug to fix, so the other claims get only the look.
+        """
         options, report = self.options, self.report
-        if report is None and not self.is_full:
+        is_refuted = report is not None and report.status == "refuted"
+        if is_refuted or (report is None and not self.is_full):
             return 0.0
         work = max(options.search_seconds, self.infer_seconds if options.endless else 0)
         work = math.inf if work >= options.timeout else work
@@ -172,12 +176,12 @@ class SpecState(ProofState):
     @cached_property
     def end(self) -> Deadline:
         """When inference and the search end, so that there is time for the engines after them."""
-        options, left = self.options, time_left()
+        options = self.options
+        left = min(options.timeout, time_left())
         kept = min(_RESERVE * options.timeout, left / 2) if self.uses_inferred else 0.0
         verdicts = (one.verdict for one in (self.report.in_instances if self.report else ()))
         if any(isinstance(one, Unknown) and one.out_of_time for one in verdicts):
-            share = _LIVENESS_SHARE * min(options.timeout, left)
-            kept = max(kept, min(share, _LIVENESS_MOST * options.search_seconds))
+            kept = max(kept, min(_LIVENESS_SHARE * left, _LIVENESS_MOST * options.search_seconds))
         return Deadline(left - kept)
 
     @property
@@ -199,10 +203,10 @@ class SpecState(ProofState):
 
     @property
     def open_claims(self) -> tuple[str, ...]:
-        """The names of the claims to search for. None is once a bug or a whole proof is known."""
+        """The names of the claims to search for. None is once the search has found a bug."""
         model, options, report = self.one.model, self.options, self.report
         if report is not None:
-            if report.status in ("refuted", "vacuous"):
+            if report.status == "vacuous" or self.findings.executions:
                 return ()
             unknown = (one for one in report.properties if one.status == "unknown")
             asked = (one for one in unknown if one.execution is not None or not options.search)
