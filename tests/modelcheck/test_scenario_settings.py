@@ -6,12 +6,11 @@ import pytest
 from accordant.diagnostics import SpecError
 from accordant.model.system import Model, Scenario
 from accordant.modelcheck.confirm import confirmed
-from accordant.modelcheck.portfolio import Search
 from accordant.modelcheck.scenarios import check as search
 from accordant.modelcheck.scenarios.check import decide
 from accordant.pipeline.proof.claims import VerifyOptions
 from accordant.pipeline.verify import run_stages
-from accordant.verdict import Cause, Impossible, NotReached, Reachable, ScenarioResult, Unknown
+from accordant.verdict import Cause, Impossible, Reachable, ScenarioResult, Unknown
 
 from tests.compiling import compile_text, model_of
 
@@ -98,10 +97,9 @@ def test_an_undecided_scenario_continues_beside_the_search(monkeypatch: pytest.M
         return decide(model, scenario, seconds)
 
     monkeypatch.setattr(search, "decide", slow)
-    monkeypatch.setattr(Search, "find_violation", lambda *given: NotReached("nothing"))
     one = compile_text(spec(ALL.format(1, "true"), "violation of stays"))
     options = VerifyOptions(timeout=3600, skipped=frozenset({"search"}))
     report = run_stages(one, options, inference=200.0)
-    assert events == [10, 50]
+    assert events == [10, 60]
     assert [result.status for result in report.properties] == ["refuted"]
     assert isinstance(report.scenarios[0].verdict, Reachable)
