@@ -103,3 +103,43 @@ def test_a_claim_that_needs_no_false_invariant_gets_no_search(
     result = accordant.verify(spec(PINGS + claims), jobs=1, cache=False, search=0.2)
     assert result.claim("silent").status == "refuted"
     assert result.claim("good").status != "refuted"
+
+
+COUNTS = """protocol Counts
+request Go
+request Up
+request Reset
+role Node single never crashes:
+    gone: bool
+    count: int
+    on request Go: gone := true
+    on request Up: count += 1
+    on request Reset: count := 0
+safety low: Node.count < 25
+"""
+"""The first look does not find its bug."""
+
+STAYS = "safety stays: not Node.gone\n"
+GO = "scenario go:\n    with n: Node\n    n: request Go\n"
+
+
+@pytest.mark.parametrize(
+    "other",
+    [
+        pytest.param(f"{STAYS}{GO}    expect violation of stays\n", id="claim"),
+        pytest.param(f"{GO}    expect not n.gone\n", id="scenario"),
+        pytest.param("eventually goes: true leads to Node.gone\n", id="liveness"),
+        pytest.param(STAYS.replace("safety", "invariant"), id="invariant"),
+    ],
+)
+def test_another_refutation_does_not_hide_a_false_claim(other: str) -> None:
+    result = accordant.verify(spec(COUNTS + other), jobs=1, cache=False, quick=True)
+    assert result.claim("low").status == "refuted"
+
+
+def test_a_dropped_claim_does_not_hide_that_an_old_version_is_unsafe() -> None:
+    Path("old.accord").write_text(COUNTS + STAYS)
+    new = spec(COUNTS.replace("count += 1", "count := 1"))
+    result = run("verify", new, "--from", "old.accord", "--jobs", "1", "--no-cache")
+    assert result.code == 1
+    assert "old.accord is unsafe by itself" in result.out

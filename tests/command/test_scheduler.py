@@ -1,6 +1,7 @@
 """The search for a bug keeps its share of the work, whatever the proof is doing."""
 
 import math
+from contextlib import nullcontext
 from dataclasses import dataclass, replace
 
 import accordant
@@ -8,6 +9,7 @@ import pytest
 from accordant.deadline import meter, spend
 from accordant.modelcheck.background import Beside, Question
 from accordant.modelcheck.shallow import first_look
+from accordant.modelcheck.trace_transfer import by_name
 from accordant.options.stages import Stage
 from accordant.pipeline.proof.claims import decide_claims
 from accordant.pipeline.proof.stages import selection
@@ -142,6 +144,26 @@ def test_an_answer_that_comes_while_the_search_gets_a_new_question_ends_it():
         search.ask(replace(question, seed=1))
         assert search.has_found
         assert search.has_ended
+
+
+def test_a_violation_from_a_worker_outlasts_a_turn_that_finds_none(monkeypatch):
+    model = compile_text(WRONG).model
+    (found,) = first_look(model, ["caused"]).values()
+    keeps = []
+
+    def searching(*arguments):
+        keeps.append(arguments[-1])
+        return nullcontext()
+
+    def in_vain(question, search):
+        keeps[0](by_name(found))
+        yield "caused", search.not_reached("caused")
+
+    monkeypatch.setattr("accordant.modelcheck.on_workers.searching", searching)
+    monkeypatch.setattr("accordant.modelcheck.background.answers", in_vain)
+    with Beside(Question(model, ("caused",), math.inf), pool=object()) as search:
+        search.wait(60)
+        assert [one.name for one in search.executions] == ["caused"]
 
 
 @pytest.mark.parametrize(

@@ -91,7 +91,8 @@ class Beside:
         self._begun: NoveltySearch | Search | None = begun
         self._context, self._running = copy_context(), ExitStack()
         self._found = threading.Event()
-        self._answers: dict[str, Execution | Reachable | NotReached] = {}
+        self._violations: dict[str, Execution | Reachable] = {}
+        self._bounds: dict[str, NotReached] = {}
         self._failures: dict[str, str] = {}
         self._turns: Turns[None] | None = None
         self._process: Aside | None = None
@@ -167,8 +168,7 @@ class Beside:
         model = self.question.model
         return tuple(
             confirmed(model, taken_again(model, one) if isinstance(one, Execution) else one)
-            for one in list(self._answers.values())
-            if not isinstance(one, NotReached)
+            for one in list(self._violations.values())
         )
 
     @property
@@ -176,10 +176,8 @@ class Beside:
         """The same, and how far it has looked for the other claims."""
         found: dict[str, Reachable | NotReached] = {one.name: one for one in self.executions}
         for name in self.question.names:
-            if isinstance(known := self._answers.get(name), NotReached):
-                found.setdefault(name, known)
-            elif name not in found:
-                found[name] = self._only_novelty.not_reached(name)
+            if name not in found:
+                found[name] = self._bounds.get(name) or self._only_novelty.not_reached(name)
         return found
 
     @cached_property
@@ -297,9 +295,10 @@ class Beside:
         name, found = answer
         if isinstance(found, str):
             self._failures[name] = found
-            return
-        self._answers[name] = found
-        if not isinstance(found, NotReached):
+        elif isinstance(found, NotReached):
+            self._bounds[name] = found
+        else:
+            self._violations[name] = found
             self._found.set()
 
 

@@ -39,7 +39,7 @@ class Stage(StrEnum):
     """Infer invariants."""
 
     PAST_INVARIANTS = "past-invariants"
-    """Search for violations of the claims that a refuted invariant has left open."""
+    """Search for violations of the claims that another refutation has left open."""
 
     LIVENESS = "liveness"
     """Give the time that is left to the liveness claims that had to wait for inference."""

@@ -1,4 +1,4 @@
-"""The search for violations of the claims that a refuted invariant has left open.
+"""The search for violations of the claims that another refutation has left open.
 
 A false invariant can hide a false claim: each step preserves the claim if the invariant holds, so
 no failing step shows in which instances to search. Without the unproved invariants, one does.
@@ -15,6 +15,7 @@ from accordant.deadline import time_left
 from accordant.model.claims import supporting_claims
 from accordant.modelcheck.background import Beside
 from accordant.modelcheck.instances.needs import Needs, counterexample_sizes
+from accordant.modelcheck.shallow import usual_work
 from accordant.pipeline.proof.claims import try_claims
 from accordant.pipeline.proof.induction import Obstacle
 from accordant.pipeline.proof.stages.state import SpecState, with_answers
@@ -25,29 +26,49 @@ from accordant.verdict import NotReached, Reachable, Report
 _WORK = 4.0
 """The work after the deep search: enough to compile about four small instances."""
 
+_BRIEF = 1.5
+"""The most work if there is another bug to fix, or the run is a quick one."""
+
 
 def search_open_claims(state: SpecState) -> None:
-    """Search for violations of the open claims, if only invariants have been refuted."""
+    """Search for violations of the open claims other than invariants, if something is refuted."""
     report, options = state.report, state.options
-    is_wanted = options.search and options.stops_at_bugs and state.is_full
-    if report is None or not is_wanted or not (names := _hidden_claims(report)):
+    if report is None or report.status != "refuted" or not options.search:
         return
+    supporting = supporting_claims(report.model)
+    open_ = (one.property.name for one in report.properties if one.status == "unknown")
+    if not (names := [name for name in open_ if name not in supporting]):
+        return
+    refuted = {one.property.name for one in report.properties if one.status == "refuted"}
+    found = {one.name for one in state.findings.executions}
+    if refuted and refuted <= supporting and options.stops_at_bugs and state.is_full:
+        _search_past_invariants(state, report, names)
+    # If the search has found a bug, it has also looked at the other claims. But an old version of
+    # an upgrade may violate a claim that no longer counts.
+    elif found <= supporting or not options.stops_at_bugs:
+        _search_briefly(state, report, names)
+
+
+def _search_briefly(state: SpecState, report: Report, names: Sequence[str]) -> None:
+    options = state.options
+    most = min(options.search_seconds, _BRIEF)
+    work = options.policy.long_search(most, usual_work(state.one.model))
+    if state.search is None or work <= 0:
+        return
+    hints = counterexample_sizes(state.one.model, report.obligations)
+    question = replace(state.question, names=tuple(names), work=work, hints=hints, endless=False)
+    with Beside(replace(question, jobs=1, look=0.0, begins_deep=False)) as search:
+        search.wait(time_left())
+        state.report = with_answers(report, search.answers)
+
+
+def _search_past_invariants(state: SpecState, report: Report, names: Sequence[str]) -> None:
     found = _without_unproved_invariants(state, report, names)
     if isinstance(found, Report) and found.status == "proved":
         return  # they need none of those invariants, so there is no violation to find
     steps = [found.step] if isinstance(found, Obstacle) and found.step is not None else []
     hints = counterexample_sizes(state.one.model, steps)
     state.report = with_answers(report, _answers(state, names, hints))
-
-
-def _hidden_claims(report: Report) -> list[str]:
-    """Return the open claims other than invariants, if only invariants are refuted."""
-    supporting = supporting_claims(report.model)
-    refuted = {one.property.name for one in report.properties if one.status == "refuted"}
-    if not refuted or not refuted <= supporting:
-        return []
-    open_ = (one.property.name for one in report.properties if one.status == "unknown")
-    return [name for name in open_ if name not in supporting]
 
 
 def _without_unproved_invariants(
