@@ -166,6 +166,8 @@ def test_a_scheduler_that_goes_away(monkeypatch: pytest.MonkeyPatch) -> None:
                     WorkerPoolError, match="lost the connection to the Dask scheduler"
                 ):
                     deque(answers, 0)
+            with pytest.raises(WorkerPoolError, match="lost the connection"):
+                next(pool.share(Job(begin, 100), [Piece(0)]))
         finally:
             pool.close()
 

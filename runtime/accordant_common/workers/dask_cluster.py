@@ -58,8 +58,17 @@ class Machines(WorkerPool):
 
     @property
     def size(self) -> int:  # type: ignore[override]  # nobody sets it: workers come and go
-        """How many pieces are handed out: two a thread, so that none waits for the next."""
-        return max(1, 2 * sum(self._client.nthreads().values()))
+        """How many pieces are handed out: two a thread, so that none waits for the next.
+
+        Raises `WorkerPoolError`. Each job asks this first, so it notices a scheduler that is gone.
+        """
+        if self._client.status == "running":
+            with suppress(OSError):
+                return max(1, 2 * sum(self._client.nthreads().values()))
+        raise self._disconnected()
+
+    def _disconnected(self) -> WorkerPoolError:
+        return WorkerPoolError(f"lost the connection to the Dask scheduler at {self._name}")
 
     @property
     def client(self) -> Any:
@@ -128,9 +137,7 @@ class Machines(WorkerPool):
         except KilledWorker:
             return None  # it has taken several workers with it
         except CancelledError:
-            raise WorkerPoolError(
-                f"lost the connection to the Dask scheduler at {self._name}"
-            ) from None
+            raise self._disconnected() from None
         except Exception as error:
             raise WorkerPoolError(
                 f"a Dask worker failed: {type(error).__name__}: {error}"
