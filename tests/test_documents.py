@@ -58,7 +58,6 @@ CLAIMS = {
         "docs/backend/from-code.md": "console python=3",
         "docs/operators/members-and-disks.md#moving-a-node-to-a-new-disk": "sh=2",
         "docs/operators/deploy.md": "sh=1 toml=1",
-        "docs/operators/drill.md": "console python=1",
         "docs/reference/specs/upgrades.md": "console",
     },
     "tests/test_shown_commands.py": {

@@ -178,7 +178,6 @@ OTHER_PAGES = [
     "README.md",
     "docs/index.md",
     "docs/operators/deploy.md",
-    "docs/operators/drill.md",
     "docs/backend/isolation.md",
     FROM_CODE,
     "docs/backend/billing.md",

@@ -109,7 +109,6 @@ VALUES = {
     "fuzz.constructs 0 5000": "fuzz.constructs 0 2",
     "fuzz.services 1000 5000": "fuzz.services 1000 2",
     "fuzz.migrations 0 100": "fuzz.migrations 0 2",
-    "PATH_OF_ACCORDANT": ".",
     # The manual asks for it only up to Python 3.13, and no later Python can install it.
     "install backports.zstd": "install \"backports.zstd; python_version < '3.14'\"",
     "accordant certs renew": (

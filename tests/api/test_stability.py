@@ -26,9 +26,9 @@ FORMAT_CONSTANT = re.compile(
 )
 
 
-def rows(section):
-    """Return the cells of the table in a section of the page, without its header."""
-    lines = [line for line in read(f"{PAGE}#{section}").splitlines() if line.startswith("|")]
+def rows(section, page=PAGE):
+    """Return the cells of the table in a section of a page, without its header."""
+    lines = [line for line in read(f"{page}#{section}").splitlines() if line.startswith("|")]
     return [[cell.strip() for cell in line.strip("|").split("|")] for line in lines[2:]]
 
 
@@ -86,7 +86,7 @@ def test_each_stored_format_is_listed_with_its_newest_version():
     del newest[NAMES["accordant.document.common"]]  # the schema of reports
     bundled = {newest.pop(path) for path in list(newest) if path.parts[0] == "generated"}
     assert bundled == {newest[NAMES["accordant_runtime.contract"]]}
-    for name, version, places in rows("stored-formats"):
-        paths = [Path(link.removeprefix("../")) for link in LINK.findall(places)]
+    for name, version, places in rows("stored-formats", "ARCHITECTURE.md"):
+        paths = [Path(link) for link in LINK.findall(places)]
         assert max(newest.pop(path) for path in paths) == int(version), name
-    assert newest == {}, f"list these formats in {PAGE}"
+    assert newest == {}, "list these formats in ARCHITECTURE.md"

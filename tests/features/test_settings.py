@@ -19,12 +19,33 @@ from accordant_runtime.simulation.simulator import simulate
 
 from tests.features.live_upgrades.versions import build
 from tests.fuzz.services import examine
-from tests.manual import read
 from tests.upgrade.verified import edited
 
 SEEDS = (3, 4, 5)
-SECTION = read("docs/reference/specs/language.md#settings")
-LEASES = SECTION.partition("```accord\n")[2].partition("```")[0]
+
+LEASES = """\
+protocol Leases
+
+clocks drift 1 percent
+
+setting lease: 1000 to 60000 default 5000
+
+request Renew
+output Renewed(length: int)
+
+service Locks:
+    until: int
+    operation renew(length: int): until := now + length
+
+role Worker:
+    async on request Renew:
+        let length = lease
+        await Locks.renew(length) until answered
+        output Renewed(length)
+
+safety ends_within_a_minute: Locks.until <= Locks.now + 60000
+safety renewed: forall n: int: output Renewed(n) implies n <= 60000 and Locks.until >= 1000
+"""
 
 EVERYWHERE = """\
 protocol Limits

@@ -742,7 +742,8 @@ def test_the_manual_runs_two_banks_and_restores_a_backup(tmp_path):
 
 
 def test_the_manual_has_the_size_of_what_is_trusted():
-    rows = re.findall(r"(?m)^\|.*\| (`.*`) \| ([\d,]+) \|$", read(f"{PAGE}#what-is-trusted"))
+    table = read("ARCHITECTURE.md#trusted-code-of-a-service-on-raft")
+    rows = re.findall(r"(?m)^\|.*\| (`.*`) \| ([\d,]+) \|$", table)
     assert len(rows) == 4
     for files, lines in rows:
         paths = [ROOT / "runtime/accordant_runtime" / f for f in re.findall("`(.*?)`", files)]

@@ -52,5 +52,5 @@ def test_every_keyword_of_the_grammar_is_shown() -> None:
 
 
 def test_the_reserved_words_are_listed() -> None:
-    (line,) = [line for line in TEXT.splitlines() if line.startswith("    and  or")]
+    (line,) = [line for line in TEXT.splitlines() if line.startswith("    and or")]
     assert line.split() == list(RESERVED)

@@ -16,7 +16,7 @@ def page() -> Iterator[str]:
     yield (
         "This page has the text that `--help` prints for each command. If an option has several "
         "names, you can use any of them. [Commands](tools/commands.md) has the exit codes, the "
-        "environment variables and more about `state` and `indexes`."
+        "environment variables and more about `state`."
     )
     yield (
         "A *property* is a claim of the spec. A *parameter* is an integer that the spec declares "
