@@ -70,6 +70,8 @@ def _page(root: Path, page: str) -> tuple[str, set[str]]:
     text = _CODE_OR_LINK.sub(moved, (root / page).read_text("utf-8"))
     if page == _INDEX:
         text = _WHOLE_WIDTH + text + _navigation(_page(root, _CONTENTS)[0])
+    elif page == "README.md":  # its title is that of the front page
+        text = _NOT_IN_NAVIGATION + re.sub(r"\A# .*", "# Overview", text)
     elif not page.startswith("docs/"):
         text = _NOT_IN_NAVIGATION + text
     return text, linked
