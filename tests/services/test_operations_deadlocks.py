@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import time
 from concurrent.futures import ThreadPoolExecutor, wait
 from itertools import count
@@ -15,7 +16,7 @@ from accordant_runtime.services.mapping.locking.habits import Habits
 from tests.servers.postgresql import wait_until
 from tests.services.mapped import bank
 from tests.services.mapped.crowd import engine_with, rows, together
-from tests.services.mapped.support import built, service_in, unchecked
+from tests.services.mapped.support import built, opened, service_in, unchecked
 
 pytestmark = pytest.mark.ci
 
@@ -82,6 +83,8 @@ service Store:
 """
 
 WAITING = "SELECT 1 FROM pg_locks WHERE NOT granted"
+LONG_WAITS = """SELECT pid FROM pg_stat_activity WHERE datname = current_database()
+    AND wait_event_type = 'Lock' AND clock_timestamp() - query_start > interval '400ms'"""
 METADATA = sa.MetaData()
 
 
@@ -307,15 +310,29 @@ def test_a_call_that_waits_for_an_import_holds_up_no_other():
             own.enter(f"ref {size - 1 - n}", f"account {size - 1 - n}", 1)
 
     size = advisory.LIMIT + 4
-    long_waits = """SELECT pid FROM pg_stat_activity WHERE datname = current_database()
-        AND wait_event_type = 'Lock' AND clock_timestamp() - query_start > interval '400ms'"""
     with engine_with(bank.Base.metadata) as engine, ThreadPoolExecutor(3) as pool:
         bank.store_on(engine).has("first")
         with engine.begin() as importing:
             for n in range(size):
                 bank.store_on(importing).enter(f"ref {n}", f"account {n}", 1)
             calls = [pool.submit(two_calls, n) for n in range(2)]
-            wait_until(lambda: len(rows(engine, long_waits)) == 2)
+            wait_until(lambda: len(rows(engine, LONG_WAITS)) == 2)
             assert pool.submit(bank.store_on(engine).has, "unrelated").result(20) is False
         assert [one.result() for one in calls] == [None, None]
         assert rows(engine, "SELECT count(*) FROM entry") == [(size + 2,)]
+
+
+def test_a_node_with_many_locks_keeps_its_place_in_the_queue_for_one(monkeypatch):
+    """If it only tried again, a steady stream of calls would keep it out."""
+
+    async def beside(holder):
+        async with opened(bank.bank(), unchecked(engine, **bank.ROWS)) as node:
+            bank.store_on(holder).has("wanted")
+            monkeypatch.setattr(advisory, "LIMIT", 0)
+            call = asyncio.create_task(node.call("has", ("wanted",)))
+            await asyncio.to_thread(wait_until, lambda: call.done() or rows(engine, LONG_WAITS))
+            holder.commit()
+            return await call
+
+    with engine_with(bank.Base.metadata) as engine, engine.connect() as holder:
+        assert asyncio.run(beside(holder)) is False

@@ -46,6 +46,10 @@ _WAIT: Final = _TAKE.format(
     "pg_advisory_xact_lock(number) IS NOT NULL", "pg_advisory_xact_lock_shared(number) IS NOT NULL"
 )
 
+_MOMENT: Final = "'5ms'"
+_BRIEFLY: Final = "'200ms'"
+"""Well below the second after which the server looks for a deadlock by default."""
+
 _GIVE: Final = f"""SELECT set_config('accordant.wanted', $1, true) IS NULL,
     CASE WHEN $2::bool THEN pg_advisory_xact_lock_shared({_HAS_ENTRIES}) END IS NULL"""
 _ENTRIES: Final = f"""{TURN} DECLARE
@@ -60,9 +64,11 @@ _ENTRIES: Final = f"""{TURN} DECLARE
                 list := 'accordant.entries_' || (number & 63);
                 mark := '(' || number || CASE WHEN is_exclusive THEN ')x' ELSE ')' END;
                 CONTINUE WHEN strpos(current_setting(list, true), mark) > 0;
-                PERFORM set_config(list, concat(current_setting(list, true), mark), true);
+                PERFORM set_config(list, concat(current_setting(list, true), mark), true),
+                    set_config('lock_timeout', {_MOMENT}, true);
                 INSERT INTO $schema."{{0}}" VALUES ('lock ' || number, 'null', '');
                 DELETE FROM $schema."{{0}}" WHERE id = 'lock ' || number;
+                PERFORM set_config('lock_timeout', patience, true);
             END IF;
             BEGIN
                 IF NOT is_entry THEN
@@ -80,10 +86,6 @@ _ENTRIES: Final = f"""{TURN} DECLARE
 """An insert cannot merely try, so it gets a moment. The server logs no error that a block catches.
 The entries are spread over 64 lists, since each addition copies one."""
 _OUTCOME: Final = "SELECT CASE current_setting('accordant.wanted') WHEN '' THEN 'taken' END"
-
-_MOMENT: Final = "'5ms'"
-_BRIEFLY: Final = "'200ms'"
-"""Well below the second after which the server looks for a deadlock by default."""
 
 _Form: TypeAlias = tuple[int, bool, bool]
 """A lock's number, and whether it is exclusive and an entry. Its other form is tested."""
@@ -129,9 +131,13 @@ class AdvisoryLocks:
         """Return what waits for those of some locks that are in memory."""
         return self._on_memory(_WAIT, missing.in_memory)
 
-    def trying(self, missing: Missing) -> list[Statement]:
-        """Return what takes some locks if they are free."""
-        entries = self._on_entries(_forms(missing.entries, is_entry=True), _MOMENT, keeps=True)
+    def trying(self, missing: Missing, *, queues: bool = False) -> list[Statement]:
+        """Return what takes some locks if they are free.
+
+        With `queues`, it waits after each new entry for those who have that lock in memory.
+        """
+        forms = _forms(missing.entries, is_entry=True)
+        entries = self._on_entries(forms, "usual" if queues else _MOMENT, keeps=True)
         return self._on_memory(_TRY, missing.in_memory) + entries
 
     def testing(self, locks: Mapping[Rank, bool]) -> list[Statement]:

@@ -18,6 +18,8 @@ owner restarts and then needs the whole service, which the waiting call shares. 
 first, and ends in a restart. Only if the entry is then still there, as that of an import is, does
 the call wait without a limit. The server can thus find a real deadlock between two imports. It can
 also find one with an owner that has just restarted, but rarely, and the call is then tried again.
+A node gives way to another's entry instead. After taking one of its own, it waits for those who
+have that lock in memory, which keeps to the order.
 
 A call ends. Each restart adds the busy lock to the plan, and a later attempt can find that one busy
 only because of an entry. While the rows stay the same, an operation needs the same finitely many

@@ -108,10 +108,9 @@ class LockingTransaction(MappedTransaction):
     def take_quietly(self) -> None:
         """Like `take`, for a node. It soon gives up, and the server would log that as an error."""
         plan = self._plan
-        if plan.restarts:
-            rows = (one.statement for one in self._row_locks.waiting(plan))
-            self._run([*self._advisory.waiting(self._missing(plan.locks)), *rows, (WAITED, ())])
         try:
+            if plan.restarts:
+                self._wait_quietly()
             self._try(plan)
         except Busy:
             if plan.restarts:  # it has waited for all but entries, and now gives way to those
@@ -120,6 +119,17 @@ class LockingTransaction(MappedTransaction):
         for name, table in self._row_locks.tables.items():
             with suppress(Violation):  # as above
                 self._fetch(table, plan.rows.get(name, ()))
+
+    def _wait_quietly(self) -> None:
+        """A node that only tried its entries would never get past a queue of other calls."""
+        missing = self._missing(self._plan.locks)
+        first = self._advisory.waiting(missing)
+        if missing.entries:
+            self._run([*first, (WAITED, ())])
+            self._try(self._plan_of_locks(), queues=True)
+            first = []
+        rows = (one.statement for one in self._row_locks.waiting(self._plan))
+        self._run([*first, *rows, (WAITED, ())])
 
     def row(self, table: MappedTable, row_id: RowId) -> Row | None:
         """Return a row, which no other call can then change or create. Raises `Violation`."""
@@ -267,10 +277,12 @@ class LockingTransaction(MappedTransaction):
             [result] = self._run([lookups(table, keys, self._clause)])
             self._rows[table] |= _by_key(table, keys, result)
 
-    def _try(self, wanted: Plan, then: Sequence[Statement] = ()) -> list[Result]:
+    def _try(
+        self, wanted: Plan, then: Sequence[Statement] = (), *, queues: bool = False
+    ) -> list[Result]:
         """Until a guard is locked, other code may create a row that was missing."""
         missing = self._missing(wanted.locks)
-        first = self._advisory.trying(missing)
+        first = self._advisory.trying(missing, queues=queues)
         guards = {name: values - self._guarded[name] for name, values in wanted.guards.items()}
         guarding = self._row_locks.guarding(guards, self._clause)
         absences = [
