@@ -86,7 +86,7 @@ def test_a_failing_step_is_reused_until_an_invariant_excludes_it(verify, monkeyp
     searches.clear()
     assert len(failing(verify(DRIFT + "invariant loose: Node.a > -5\n"))) == 1
     assert not searches
-    assert len(failing(verify(DRIFT + "invariant above: Node.b >= 2 * Node.a\n"))) == 1
+    assert len(failing(verify(DRIFT + "invariant below: Node.b <= 2 * Node.a\n"))) == 1
     assert searches
     assert verify(DRIFT + "invariant twice: Node.b = 2 * Node.a\n").ok
 
@@ -227,7 +227,7 @@ def test_wrong_guesses_leave_the_failing_step_and_do_not_slow_the_next_round(ver
     guessing(monkeypatch, range(-12, 0))
     selections = counting(monkeypatch, OnDemand, "select")
     assert len(failing(verify(DRIFT + WITH_A_LEMMA))) == 1
-    assert [call[0].has_ended for call in selections] == [True, True]
+    assert [call[0].has_ended for call in selections] == [False, True]
     monkeypatch.delattr(selection, "further")
     repaired = "invariant twice: Node.b = 2 * Node.a\nsafety s: forall p: Peer: p.last >= 0\n"
     assert verify(DRIFT + WITH_A_LEMMA + repaired).ok
@@ -270,7 +270,7 @@ def test_only_the_lemmas_of_blocked_claims_are_postponed(verify, monkeypatch):
     assert (claims["apart"], claims["in_step"]) == ("proved", "unknown")
     tried = {goal.obligation.name for _, goal, _, _ in attempts}
     assert {name.split("_")[2] for name in tried if name.startswith("derived_")} == {"note"}
-    assert {one["claim"] for one in result.data["failure"]["undecided"]} <= {"in_step"}
+    assert {one["claim"] for one in result.data["failure"].get("undecided", ())} <= {"in_step"}
     assert verify(text + "invariant twice: Node.b = 2 * Node.a\n").ok
 
 

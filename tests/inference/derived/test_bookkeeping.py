@@ -95,6 +95,76 @@ role Web:
 safety covered: Db.refunded = 0 or Db.payment is some p and Db.refunded <= p.amount
 """
 
+SET_OF_TWO_PHASES = """protocol Tally
+enum Mode: Idle, Polling, Voting, Done
+request Poll
+request Vote
+request Stop
+request Answer(peer: Node, binding: bool)
+message Maybe
+message Yes
+output Counted(by: Node)
+role Node never crashes:
+    mode: Mode = Idle
+    votes: set Node
+    on request Answer(peer, binding):
+        if binding: send Yes to peer
+        else: send Maybe to peer
+    on request Poll:
+        mode := Polling
+        votes := {}
+    on request Vote when mode = Polling:
+        mode := Voting
+        votes := {}
+    on Maybe from n when mode = Polling: votes += n
+    on Yes from n when mode = Voting: votes += n
+    on request Stop:
+        if mode = Voting:
+            for n in votes: output Counted(n)
+        mode := Done
+safety counted: forall n: Node: output Counted(n) implies sent Yes from n
+"""
+
+NUMBER_IN_A_ROW = """protocol Attempts
+opaque Job
+record Row(attempt: int, urgent: bool)
+request Add(job: Job)
+request Hurry(jobs: set Job)
+request Start(job: Job, worker: Worker)
+message Take(job: Job, attempt: int)
+output Began(job: Job, attempt: int)
+role Db single never crashes:
+    rows: map Job to option Row
+    on request Add(job) when job not in rows: rows[job] := some Row(0, false)
+    on request Hurry(jobs):
+        for job in jobs:
+            if job in rows: rows[job].urgent := true
+    on request Start(job, worker) when job in rows:
+        rows[job].attempt += 1
+        send Take(job, rows[job].attempt) to worker
+role Worker never crashes:
+    on Take(job, attempt): output Began(job, attempt)
+safety known: forall j: Job: output Began(j, _) implies j in Db.rows
+"""
+
+ONE_WORKER = """safety one_worker:
+    forall a, b: Worker, j: Job, n: int:
+        output Began(j, n) at a and output Began(j, n) at b implies a = b
+"""
+
+ARMED = """protocol Armed
+clocks drift 1 percent
+request Check
+role Node stops:
+    timer flush after 100
+    checked: bool
+    on start: arm flush
+    on timeout flush: arm flush
+    on request Check: checked := true
+safety soon:
+    forall n: Node: n is up and n.checked implies deadline(n.flush) is some d and d <= n.now + 100
+"""
+
 SPECS = {
     "pair": PAIR,
     "pair_in_a_guard": PAIR.replace(
@@ -104,6 +174,16 @@ SPECS = {
     "triple": PAIR.replace("(Version, int)", "(Version, int, Version)"),
     "phases_in_maps": PHASES_IN_MAPS,
     "phases_in_a_record": PHASES_IN_A_RECORD,
+    "set_of_two_phases": SET_OF_TWO_PHASES,
+    "kept_record": (HERE / "kept_record.accord").read_text(),
+    "kept_tuple": (HERE / "kept_record.accord")
+    .read_text()
+    .replace("record Cell(old: option Value, new: option Value)", "")
+    .replace("Cell(cell[key].new,", "(none,")
+    .replace("Cell", "(option Value, option Value)"),
+    "key_stays": NUMBER_IN_A_ROW,
+    "number_in_a_row": NUMBER_IN_A_ROW + ONE_WORKER,
+    "armed": ARMED,
     "ids": IDS,
     "late_refund": LATE_REFUND,
 }

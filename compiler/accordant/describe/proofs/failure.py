@@ -252,7 +252,7 @@ def _what_to_write(
     claim = stated_name(node) or "a lemma"
     claim = f"`{claim}`" if claim.isidentifier() else claim
     state = "fails" if isinstance(chosen.verdict, Refuted) else "is undecided"
-    place = step_name(model, chosen.obligation.action) + failing_conjunct(model, chosen)
+    place = step_name(model, chosen.obligation.action) + failing_conjunct(model, chosen, node.text)
     subject = f"The proof of {claim} {state} in {place}."
     if (lemma := report.inferred.excluding) and isinstance(chosen.verdict, Refuted):
         return f"{subject} {_EXCLUDING.format(lemma)} {nearly}".rstrip()

@@ -5,8 +5,10 @@ No verdict depends on any of this.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
+from typing import Final
 
 from accordant.describe.counterexamples.calls import title
 from accordant.finite.evaluate import TooManyIntegers, evaluate
@@ -17,6 +19,9 @@ from accordant.prove.splitting import conjuncts_of
 from accordant.report.text.instances import a_few
 from accordant.verdict import Obligation, ObligationResult, OpenPart, Refuted
 
+_OWN_WORDS: Final = re.compile(r"\b(?:[a-z]|iff)\b")
+"""The words that the printer uses for columns without a name."""
+
 
 def step_name(model: Model, action: Action | None) -> str:
     """Return what to call a step, with its line."""
@@ -26,11 +31,13 @@ def step_name(model: Model, action: Action | None) -> str:
     return title(model, action) or f"{action.name}{place}"
 
 
-def failing_conjunct(model: Model, result: ObligationResult) -> str:
-    """Return words that name the conjunct which a failing step breaks, if the claim has several."""
+def failing_conjunct(model: Model, result: ObligationResult, text: str) -> str:
+    """Return words that name the conjunct which a failing step breaks, if `text` has several."""
     piece = _false_part(model, result)
     conclusion = "" if piece == _claim(model, result.obligation) else _conclusion(model, piece)
-    is_readable = conclusion and not is_bookkeeping(model, conclusion)
+    # An equation of records is a conjunction too, but of columns that the author has not named.
+    is_written = {*_OWN_WORDS.findall(conclusion)} <= {*_OWN_WORDS.findall(text)}
+    is_readable = conclusion and is_written and not is_bookkeeping(model, conclusion)
     return f", on the conjunct `{conclusion}`" if is_readable else ""
 
 

@@ -12,6 +12,7 @@ from accordant.inference.derived import (
     locks,
     pairs,
     places,
+    records,
     rings,
     scopes,
 )
@@ -37,7 +38,8 @@ def first_candidates(flow: Flow, sent: Iterable[Candidate]) -> list[Candidate]:
     carried = [*dict.fromkeys((*of_late_calls(flow, flow.model.properties), *sent))]
     late = of_late_calls(flow, absences)
     every = (*lemmas(flow), *absences, *carried, *late, *preconditions(flow, carried))
-    return [*dict.fromkeys((*every, *rings.lemmas(flow), *pairs.lemmas(flow)))]
+    guesses = (*rings.lemmas(flow), *pairs.lemmas(flow), *records.lemmas(flow))
+    return [*dict.fromkeys((*every, *guesses))]
 
 
 def further(flow: Flow, deadline: Deadline, loops: Sequence[Candidate] = ()) -> list[Candidate]:
@@ -51,6 +53,7 @@ def further(flow: Flow, deadline: Deadline, loops: Sequence[Candidate] = ()) -> 
     found = [*fresh.lemmas(flow, numbered)]
     for supply in (*places.of_fresh(flow), *numbered):
         found += (*agreement.lemmas(flow, supply), *consumed.lemmas(flow, supply))
+        found += pairs.of_field(flow, supply)
     found += (*locks.lemmas(flow), *scopes.lemmas(flow.model))
     outputs = [*of_outputs(flow, flow.model.outlines)]
     if outputs:

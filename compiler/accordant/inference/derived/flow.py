@@ -78,7 +78,7 @@ class Flow:
             task: {path: task.ends(path) for path in self.paths if task.is_continued_by(path)}
             for task in self.tasks
         }
-        self.holders = [*holders_of(model, self.steps)]
+        self.holders = [*holders_of(model, self.paths, self.steps)]
         self._about: dict[Symbol, list[Holder]] = {}
         for holder in self.holders:
             self._about.setdefault(holder.row.symbol, []).append(holder)
@@ -149,7 +149,8 @@ class Flow:
         """Yield the paths that may make a holder."""
         task = holder.task
         if task is None:
-            yield from (path for path in self.paths if holder.row.symbol in path.updates)
+            read = {applied.symbol for applied in applications(holder.premise)}
+            yield from (path for path in self.paths if not read.isdisjoint(path.updates))
         elif holder.answered:
             answering = (path for path in self.paths if task.flags[0] in path.updates)
             own = (path for path in answering if path.gains[task.flags[0]])

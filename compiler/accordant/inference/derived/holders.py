@@ -11,6 +11,7 @@ from accordant.inference.derived.literals import applications, canonical, is_set
 from accordant.inference.derived.paths import Path, with_singles
 from accordant.inference.printing.tasks import waits_at
 from accordant.inference.shapes import argument_shapes, cases_of
+from accordant.model.formulas import forms
 from accordant.model.formulas.operations import contains
 from accordant.model.layout import leaves, symbols_in
 from accordant.model.sorts import MapSort
@@ -199,7 +200,9 @@ class Rows:
         return [tuple(chain(*one)) for one in islice(product(*parts), _CASES)]
 
 
-def holders_of(model: Model, tasks: Mapping[TaskState, Collection[Path]]) -> Iterator[Holder]:
+def holders_of(
+    model: Model, paths: Sequence[Path], tasks: Mapping[TaskState, Collection[Path]]
+) -> Iterator[Holder]:
     """Yield the holders of a model, each after its parent. Each task comes with its paths."""
     rows = Rows(model)
     for task in tasks:
@@ -207,9 +210,11 @@ def holders_of(model: Model, tasks: Mapping[TaskState, Collection[Path]]) -> Ite
             steps = [path for path in tasks[task] if task.origin(path) == label]
             yield from _of_site(model, rows, task, label, steps)
     of_tasks = {symbol for task in tasks for symbol in task.symbols}
+    timed = {s.holder for s in model.symbols if s.kind == "deadline" and s.holder}
     for update in model.initial:
         symbol = update.symbol
-        if symbol in of_tasks or not (symbol.is_history or symbol.kind == "variable"):
+        is_timing = symbol.kind in ("deadline", "phase") and symbol.holder in timed
+        if symbol in of_tasks or not (symbol.is_history or symbol.kind == "variable" or is_timing):
             continue
         row = Apply(symbol, columns(model, symbol.arguments))
         name = f"{symbol.kind} {symbol.declared}" if symbol.is_history else symbol.name
@@ -218,6 +223,7 @@ def holders_of(model: Model, tasks: Mapping[TaskState, Collection[Path]]) -> Ite
             if initial == FALSE:
                 whole = Holder(name, (row,))
                 yield from (*_with_cases(rows, whole), *_in_records(model, rows, whole))
+                yield from _in_phases(model, paths, whole)
         elif symbol.result in model.enums:
             members = (Element(member, symbol.result) for member in model.enums[symbol.result])
             yield from (Holder(name, (Equal(row, one),)) for one in members if one != initial)
@@ -307,6 +313,35 @@ def _in_records(model: Model, rows: Rows, table: Holder) -> Iterator[Holder]:
         if column.sort in sets:
             element = contains(column, columns(model, sets[column.sort], "element"))
             yield Holder(table.name, (element, row), table)
+
+
+def _in_phases(model: Model, paths: Sequence[Path], tally: Holder) -> Iterator[Holder]:
+    """Yield a holder for each phase in which a set of nodes grows, if there are several.
+
+    A phase is a value of a flag or an enum of the same node and keys.
+    """
+    row = tally.row
+    roles = {role.sort for role in model.roles}
+    if not row.symbol.holder or row.symbol.unique or row.symbol.arguments[-1] not in roles:
+        return
+    phases: dict[Apply, dict[Term, None]] = {}
+    for path in paths:
+        for write in path.gains.get(row.symbol, ()):
+            for literal in path.literals:
+                for read in applications([literal]):
+                    count = len(read.arguments)
+                    is_own = 0 < count < len(write.row) and read.arguments == write.row[:count]
+                    if is_own and read.symbol.kind == "variable" and _is_phase(literal, read):
+                        own = Apply(read.symbol, row.arguments[:count])
+                        phases.setdefault(own, {})[forms.replace(literal, {read: own})] = None
+    for tests in (tests for tests in phases.values() if len(tests) > 1):
+        yield from (Holder(tally.name, (test, row), tally) for test in tests)
+
+
+def _is_phase(literal: Term, read: Apply) -> bool:
+    if isinstance(literal, Equal):
+        return literal.left == read and isinstance(literal.right, Element)
+    return literal in (read, negation(read))
 
 
 def _with_cases(rows: Rows, holder: Holder) -> Iterator[Holder]:

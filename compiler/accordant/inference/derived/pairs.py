@@ -1,7 +1,8 @@
 """Tuples and records that only grow, in the order of their parts.
 
 The dataflow has bounds only between single values. Where code compares a variable with several
-parts, a value in a message, an output or a row is guessed to be at most that variable.
+parts, a value in a message, an output or a row is guessed to be at most that variable. So is a
+number that was drawn from a field of a table's rows.
 
 Needed by tests/inference/derived/growing_pair.accord.
 """
@@ -15,6 +16,7 @@ from typing import Final, TypeAlias
 from accordant.inference.derived.bounds import Bound, Orders
 from accordant.inference.derived.candidate import Candidate, Kind, rule
 from accordant.inference.derived.flow import Flow
+from accordant.inference.derived.places import Supply, has_row, row_of
 from accordant.model.formulas.membership import mentioned
 from accordant.model.term import (
     BOOL,
@@ -24,9 +26,12 @@ from accordant.model.term import (
     Or,
     Symbol,
     Term,
+    Var,
     conjunction,
     disjunction,
     equal,
+    exists,
+    free_variables,
     subterms,
 )
 
@@ -55,6 +60,25 @@ def lemmas(flow: Flow) -> Iterator[Candidate]:
                 pairs = [(low, Apply(part, keys)) for low, part in zip(own, parts, strict=True)]
                 formula = rule(holder.premise, _at_most(flow.orders, [*pairs]))
                 yield Candidate(Kind.CARRIED, holder.name, formula)
+
+
+def of_field(flow: Flow, supply: Supply) -> Iterator[Candidate]:
+    """Yield that the numbers which a field of a table's rows has issued are at most that field."""
+    if (counter := supply.counter) is None:
+        return
+    table, own = counter.symbol, row_of(flow.model, counter.symbol, "counter")
+    first = len(own) - table.unique
+    keys = [one for one in own[:first] if isinstance(one, Var)]
+    if [one.sort for one in keys] != [one.sort for one in supply.keys]:
+        return
+    value, contents = Var("value", own[counter.column].sort), free_variables(Apply(table, own))
+    for place, gap in product((one for one in supply.places if one.symbol != table), (0, 1)):
+        row, premises = supply.row_with(place, value, keys, "other")
+        bound = flow.orders.formula(Bound(value, own[counter.column], gap))
+        body = conjunction((Apply(table, own), bound))
+        issued = exists(sorted(contents.difference(keys), key=repr), body)
+        formula = rule((has_row(place.symbol, row), *premises), issued)
+        yield Candidate(Kind.CARRIED, f"issued {table.declared}", formula)
 
 
 def _compared(flow: Flow) -> dict[tuple[Symbol, ...], None]:

@@ -65,9 +65,17 @@ class Supply:
     or if the values are `fresh`.
     """
 
-    def __init__(self, flow: Flow, sort: Sort, drawn: Mapping[Path, Mapping[Term, Issuer]]) -> None:
+    def __init__(
+        self,
+        flow: Flow,
+        sort: Sort,
+        drawn: Mapping[Path, Mapping[Term, Issuer]],
+        counter: Place | None = None,
+    ) -> None:
+        """`counter` is given if it is a field of a table's rows."""
         self._flow = flow
         self._drawn = drawn
+        self.counter = counter
         first = next(issuer for own in drawn.values() for issuer in own.values())
         self.keys = tuple(Var(f"issuer {n}", key.sort) for n, key in enumerate(first.keys))
         self.copies = [
@@ -172,8 +180,12 @@ def of_variables(flow: Flow) -> Iterator[Supply]:
             continue
         writes = [(path, write) for path in paths for write in path.gains[symbol]]
         keys = _varying_keys(symbol, [write for _, write in writes])
+        yield from _of_fields(flow, symbol, writes, keys)
         if symbol.result != BOOL:
-            found = [_counted(flow, symbol, path, write) for path, write in writes]
+            found = [
+                _counted(flow, path, Apply(symbol, write.row[:-1]), write.row[-1])
+                for path, write in writes
+            ]
             is_supply = all(found) and not (keys and any(starmap(_is_adopted, writes)))
         elif keys:
             last = keys.pop()  # it is new among the entries that agree on the other keys
@@ -202,12 +214,32 @@ def _varying_keys(symbol: Symbol, writes: Sequence[Write]) -> list[int]:
     return found
 
 
-def _counted(flow: Flow, symbol: Symbol, path: Path, write: Write) -> list[Term]:
+def _of_fields(
+    flow: Flow, symbol: Symbol, writes: Sequence[tuple[Path, Write]], keys: Sequence[int]
+) -> Iterator[Supply]:
+    """Yield a supply for each field of a table's rows that is only ever increased."""
+    first = len(symbol.arguments) - symbol.unique
+    for column in range(first, len(symbol.arguments)):
+        changes = [
+            (path, write, _counted(flow, path, old.arguments[column], write.row[column]))
+            for path, write in writes
+            for old in path.literals
+            if isinstance(old, Apply) and old.symbol == symbol
+            if old.arguments[:first] == write.row[:first]
+            and old.arguments[column] != write.row[column]
+        ]
+        drawn = {
+            path: dict.fromkeys(values, Issuer(tuple(write.row[key] for key in keys)))
+            for path, write, values in changes
+        }
+        if drawn and all(drawn.values()):
+            yield Supply(flow, symbol.arguments[column], drawn, Place(symbol, column))
+
+
+def _counted(flow: Flow, path: Path, old: Term, new: Term) -> list[Term]:
     """Return the values of a counter before and after a write, if that increases it."""
-    *key, new = write.row
     if not flow.orders.has(new.sort):
         return []
-    old = Apply(symbol, tuple(key))
     low, high, gap = wanted = between(old, new, 1)
     known = (bound for literal in path.literals for bound in flow.orders.bounds(literal))
     return [old, new] if (low == high and gap <= 0) or wanted in known else []

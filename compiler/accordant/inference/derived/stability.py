@@ -12,7 +12,7 @@ from functools import lru_cache
 
 from accordant.inference.derived.bounds import Orders, between, closed
 from accordant.inference.derived.holders import Holder
-from accordant.inference.derived.literals import simplified, substituted
+from accordant.inference.derived.literals import is_set, simplified, substituted
 from accordant.inference.derived.paths import Path, Write
 from accordant.inference.derived.stages import Stages
 from accordant.inference.derived.write_once import WriteOnce
@@ -144,6 +144,19 @@ class Stability:
         """Whether a path can move a symbol in one of some directions."""
         return bool(self.moves.get(symbol, {}).get(path, _STILL) & move)
 
+    def can_falsify(self, path: Path, fact: Term, applied: Apply, move: Move) -> bool:
+        """Whether a path can carry out one of the `threats` to a fact.
+
+        A key stays in its table if the path only replaces its row.
+        """
+        symbol = applied.symbol
+        if not self.can_move(path, symbol, move):
+            return False
+        if not (symbol.unique and symbol.holder) or fact != is_set(applied):
+            return True
+        gained = {write.row[: -symbol.unique] for write in path.gains[symbol]}
+        return any(write.row[: -symbol.unique] not in gained for write in path.losses[symbol])
+
     def is_stable(
         self, fact: Term, holder: Holder | None = None, others: Collection[Term] = ()
     ) -> bool:
@@ -164,7 +177,8 @@ class Stability:
         if self.stages.is_passed(fact):
             return
         for applied, move in threats(fact):
-            paths = (path for path, own in self.moves.get(applied.symbol, {}).items() if own & move)
+            moving = self.moves.get(applied.symbol, ())
+            paths = (path for path in moving if self.can_falsify(path, fact, applied, move))
             if holder is not None and holder.owns(applied):
                 continue
             if not all(holder and self._spares(path, holder, fact, applied) for path in paths):

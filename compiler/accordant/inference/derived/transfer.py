@@ -161,7 +161,7 @@ class _Step:
         found = self._spared.get(literal)
         if found is None:
             found = self._spared[literal] = not any(
-                self._stability.can_move(self._path, applied.symbol, move)
+                self._stability.can_falsify(self._path, literal, applied, move)
                 for applied, move in threats(literal)
             )
         return found

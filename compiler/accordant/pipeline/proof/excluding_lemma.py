@@ -22,7 +22,17 @@ from accordant.inference.derived.stating import Writer
 from accordant.inference.sampled_facts import Sampled
 from accordant.model.bookkeeping import is_bookkeeping
 from accordant.model.system import Model
-from accordant.model.term import Term, symbols_of
+from accordant.model.term import (
+    Apply,
+    AtMost,
+    Equal,
+    Number,
+    Term,
+    Var,
+    children,
+    subterms,
+    symbols_of,
+)
 from accordant.prove.counterexample import goal_of
 from accordant.verdict import Refuted, Report
 
@@ -46,7 +56,8 @@ def with_excluding_lemma(report: Report, seed: int) -> Report:
 
     def first() -> str:
         sampled = Sampled(model, seed)
-        candidates = (*(one.formula for one in report.inferred.likely), *sampled.facts)
+        mined = (one for one in sampled.facts if not _has_ceiling(one))
+        candidates = (*(one.formula for one in report.inferred.likely), *mined)
         related = (one for one in candidates if any(s.mutable for s in symbols_of(one) & read))
         return next(_declarations(model, related, before, sampled), "")
 
@@ -54,6 +65,20 @@ def with_excluding_lemma(report: Report, seed: int) -> Report:
         inferred = structs.replace(report.inferred, excluding=limited(time_left() / 2, first))
         return structs.replace(report, inferred=inferred)
     return report
+
+
+def _has_ceiling(formula: Term) -> bool:
+    """Whether a single value is at most a number. Short executions suggest that of any counter."""
+    for part in subterms(formula):
+        match part:
+            case AtMost(left=Var() | Apply(), right=Number()):
+                return True
+            case Equal(left=Var() | Apply() | Number(), right=Var() | Apply() | Number()):
+                if any(isinstance(side, Number) for side in children(part)):
+                    return True
+            case _:
+                pass
+    return False
 
 
 def _declarations(

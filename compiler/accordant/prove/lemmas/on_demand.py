@@ -109,6 +109,8 @@ class OnDemand(Fixpoint[str, Goal]):
         self.reserve = {*reserve}
         self._with_reserve: set[Goal] = set()
         """The goals of claims that may use all of it, since no state is known for them."""
+        self._retried: set[Goal] = set()
+        """The goals that get the prover in any round: claims with other candidates, and these."""
         self._undecided: set[str] = set()
         """The claims for which a hurried run has no patience left."""
         self._sampled: set[str] = set()
@@ -140,6 +142,8 @@ class OnDemand(Fixpoint[str, Goal]):
         """The claims that each proof depends on. A goal that has failed depends on none."""
         self._passes: dict[Goal, Pass] = {}
         self._ended = False
+        self.ends_at_failure = False
+        """Whether the first claim that fails ends the selection, since another will `resume` it."""
         self._has_hard_proof = False
         self._examine: Examine = lambda obligation, assumed: None
         self.dropped: set[str] = set()
@@ -189,7 +193,8 @@ class OnDemand(Fixpoint[str, Goal]):
                 if name in self.dropped:
                     continue
                 progress("selecting the derived lemmas that the proof needs")
-                if due is not Pass.LIGHT and (self._patience <= 0 or self._is_stuck(goals)):
+                is_spent = self._patience <= 0 and (goal not in self._retried or bool(self.failed))
+                if due is not Pass.LIGHT and (is_spent or self._is_stuck(goals)):
                     is_stopped = name in self._candidates or not self._policy.is_hurried
                     hard = (
                         one for one, _ in self._open_goals(claims) if one not in self._candidates
@@ -203,6 +208,9 @@ class OnDemand(Fixpoint[str, Goal]):
                 if isinstance(result, frozenset):
                     note_proof(goal.obligation.key, time.process_time() - seconds)
                     self._uses[goal] = sorted(result)
+                    # What a hard claim lacked is likely to need the prover too.
+                    if goal in self._retried and self._policy.is_too_hard(self._light.label(goal)):
+                        self._retried.update(one for _, one in self._open_goals(result - needed))
                     needed |= result
                     self.reserve -= result
                 elif deadline.remaining <= 0:  # it was cut short, so its failure means nothing
@@ -215,6 +223,10 @@ class OnDemand(Fixpoint[str, Goal]):
                     if name in self._further and self._policy.is_hurried:
                         self._count_wrong_guess(meter().done - begun, roots)
                     return  # the claims that used it come first
+                elif self.ends_at_failure:
+                    is_stopped = True
+                    yield name, goal
+                    return
                 else:
                     paused = meter().done
                     is_final = not self._takes_from_reserve(goal)
@@ -253,6 +265,8 @@ class OnDemand(Fixpoint[str, Goal]):
             return False
         else:
             self.reserve -= false
+            self._retried.add(goal)
+            self._policy.refund(goal.obligation.key)
         self._reopen([goal])
         return True
 
@@ -270,6 +284,11 @@ class OnDemand(Fixpoint[str, Goal]):
         """Return those of some claims that have not failed, but whose proofs use one that has."""
         hopeful, failing = self._hopeful(roots), self.failing
         return [name for name in roots if name not in hopeful and name not in failing]
+
+    @property
+    def assumed(self) -> set[str]:
+        """What the proofs so far use."""
+        return {name for uses in self._uses.values() for name in uses}
 
     @property
     def failing(self) -> set[str]:
@@ -321,6 +340,7 @@ class OnDemand(Fixpoint[str, Goal]):
             is_final = due is Pass.NORMAL and goal.obligation.name not in self._candidates
             self._policy.charge(goal.obligation.key, work, is_long=is_final)
             if due is Pass.NORMAL:
+                self._retried.discard(goal)
                 self._policy.note_too_hard(self._light.label(goal))
 
     def _count_wrong_guess(self, work: float, roots: Sequence[str]) -> None:
@@ -353,6 +373,8 @@ class OnDemand(Fixpoint[str, Goal]):
 
     def _is_spared(self, goal: Goal, due: Pass) -> bool:
         """Whether a goal fails without the prover. The reserve has too many guesses to try it."""
+        if goal in self._retried and not self.failed:
+            return False
         if self._policy.is_hurried and goal.obligation.name in self._further:
             return True
         is_too_hard = due is Pass.NORMAL and self._policy.is_too_hard(self._light.label(goal))
@@ -443,7 +465,9 @@ class OnDemand(Fixpoint[str, Goal]):
         else:
             self.dropped.add(claim)
             self._dropped_at.add(goal.obligation.key)
-            self._reopen([user for user, uses in self._uses.items() if claim in uses])
+            users = [user for user, uses in self._uses.items() if claim in uses]
+            self._retried.update(u for u in users if u.obligation.name not in self._candidates)
+            self._reopen(users)
             if self._restated.get(claim):
                 self._broken_by[claim] = _step(goal.obligation)
         self._keep_restatements()

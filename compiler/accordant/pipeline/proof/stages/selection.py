@@ -116,14 +116,17 @@ def select(
     offers = selector.offers_of(found, earlier)
     if not offers.lemmas:
         return Selected(one)
-    selection = selector.select(offers)
+    # A round has no work for failures that the further candidates may prevent.
+    is_preliminary = options.policy.is_rationed
+    selection = selector.select(offers, until_failure=is_preliminary)
     if selection.failed and not findings.has_violation:
+        doubtful = selection.dropped | (selection.assumed if is_preliminary else set())
         more: list[Candidate] = []
         with suppress(OutOfTime):
             limit = deadline.after_work(_DERIVATION)
-            more += supporting(flow, limit, offers.candidates_named(selection.dropped))
+            more += supporting(flow, limit, offers.candidates_named(doubtful))
             more += further(flow, limit, of_loops(one))
-        if not {*found}.issuperset(more):
+        if is_preliminary or not {*found}.issuperset(more):
             first, ended = offers, selection
             offers = selector.offers_of([*found, *more], earlier)
             selection = selector.select(offers, {*offers.order} - {*first.order})
@@ -176,10 +179,13 @@ class _Selector:
         offers.order += self._optional  # they come last, so that a derived lemma is preferred
         return offers
 
-    def select(self, offers: _Offers, reserve: Set[str] = frozenset()) -> OnDemand:
+    def select(
+        self, offers: _Offers, reserve: Set[str] = frozenset(), *, until_failure: bool = False
+    ) -> OnDemand:
         """Select with opaque payloads if that suffices, and otherwise in the spec's own model."""
         if (abstract := self._abstraction(offers)) is not None:
             selection = self._selection(abstract, offers, frozenset())
+            selection.ends_at_failure = self._options.policy.is_rationed
             self._needed[selection] = self._run(selection, self._roots)
             if selection.is_complete:
                 return selection
@@ -204,6 +210,7 @@ class _Selector:
 
         self._sample = sample
         selection = self._selection(model, offers, reserve)
+        selection.ends_at_failure = until_failure
         if self._last is not None:
             selection.resume(self._last)
         self._last = selection
