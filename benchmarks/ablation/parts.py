@@ -92,12 +92,12 @@ PARTS: Final[dict[str, Stubbed | Rows]] = {
     "seeds": Stubbed("inference.source.seeds", lambda *_: []),
     "liveness-lemmas": Stubbed("pipeline.proof.liveness_additions._derived", lambda *_: []),
     # Families of derived lemmas.
-    "write-once": Stubbed("inference.derived.write_once.WriteOnce.conditions", _empty),
     "dataflow": Stubbed("inference.derived.derivation.lemmas", _empty),
     "fresh": Stubbed("inference.derived.fresh.lemmas", _empty),
     "agreement": Stubbed("inference.derived.agreement.lemmas", _empty),
     "consumed": Stubbed("inference.derived.consumed.lemmas", _empty),
-    "rings": Stubbed("inference.derived.rings.lemmas", _empty),
+    "locks": Stubbed("inference.derived.locks.lemmas", _empty),
+    "pairs": Stubbed("inference.derived.pairs.lemmas", _empty),
     "late-calls": Stubbed("inference.derived.derivation.of_late_calls", _empty),
     "preconditions": Stubbed("inference.derived.derivation.preconditions", _empty),
     "outputs": Stubbed("inference.derived.derivation.of_outputs", _empty),
@@ -105,7 +105,6 @@ PARTS: Final[dict[str, Stubbed | Rows]] = {
     "counters": Stubbed("inference.derived.places.of_variables", _empty),
     "issuers": Stubbed("inference.derived.places.kept", _none),
     "stages": Stubbed("inference.derived.stages.Stages.passed", _empty),
-    "sent-outlines": Stubbed("pipeline.proof.stages.selection.of_messages", lambda _: []),
     # Engines of the prover, and its choices of what to give them.
     "light": Stubbed("prove.solvers.light.Light._by_matching", lambda *_: ("unknown", frozenset())),
     "relevance": Stubbed("prove.hypotheses.relevance.Relevance._holds_without", _none),

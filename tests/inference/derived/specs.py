@@ -61,27 +61,6 @@ role Node:
 safety same: forall v, w: Value: output Got(v) and output Got(w) implies v = w
 """
 
-SEALED = """protocol Sealed
-request Put(n: int)
-request Get
-output Got(n: int)
-service Db:
-    sealed: bool
-    cell: int
-    operation put(n: int):
-        if not sealed:
-            cell := n
-            sealed := true
-    operation get(): option int = some cell if sealed else none
-role Node:
-    async on request Put(n): await Db.put(n)
-    async on request Get:
-        if await Db.get() is some n:
-            await sleep(10)
-            output Got(n)
-safety same: forall m, n: int: output Got(m) and output Got(n) implies m = n
-"""
-
 APPENDED = """protocol Appended
 request Add(n: int)
 message Entry(index: int, n: int)
@@ -272,7 +251,6 @@ FACTS = {
     "one writer": (ONE_WRITER, ("other := false", "busy := false")),
     "a growing variable": (GROWING, ("value += 1", "value := 1 - value")),
     "an entry written once": (WRITTEN_ONCE, ("if cell is none: cell", "cell")),
-    "an entry that a flag seals": (SEALED, ("if not sealed:", "if n > 0:")),
     "an appended list": (APPENDED, ("Entry(len(log), n)", "Entry(len(log) + 1, n)")),
     "a message that was sent": (
         PROVENANCE,
@@ -303,22 +281,6 @@ role Node:
         await Db.store(n + 2)
 invariant source_is_even: Db.even % 2 = 0
 safety copy_is_even: Db.copy % 2 = 0
-"""
-
-MESSAGE = """protocol Message
-request Take
-message Ticket(number: int)
-output Shown(number: int)
-role Desk single:
-    durable even: int
-    on request Take:
-        even += 2
-        invariant even % 2 = 0
-        broadcast Ticket(even) to Client
-role Client:
-    on Ticket(number) from desk: output Shown(number)
-invariant stays_even: Desk.even % 2 = 0
-safety shown_even: forall n: int: output Shown(n) implies n % 2 = 0
 """
 
 ANSWER = """protocol Answer
@@ -359,7 +321,6 @@ role Node:
 RULES = {
     "a row's field": (ROW_EXISTS, ("return false", "return true")),
     "a late call": (LATE_CALL, ("Db.store(n + 2)", "Db.store(n + 1)")),
-    "a message": (MESSAGE, ("Ticket(even)", "Ticket(even + 1)")),
     "an answer": (ANSWER, ("int = even", "int = even + 1")),
 }
 

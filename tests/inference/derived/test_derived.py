@@ -10,7 +10,6 @@ from accordant.inference.derived.flow import Flow
 from accordant.inference.derived.preconditions import preconditions
 from accordant.pipeline.proof.claims import VerifyOptions
 from accordant.pipeline.proof.declarations import keep, remembered, with_those_that_compile
-from accordant.pipeline.proof.sent_outlines import of_messages
 from accordant.pipeline.proof.stages import selection
 from accordant.pipeline.proof.stages.of_spec import prove_without_inference
 from accordant.prove.lemmas.declaration import Declaration
@@ -153,15 +152,3 @@ def test_the_cache_remembers_which_lemmas_are_derived(tmp_path):
     bookkeeping = Declaration("more", "invariant more:\n    Db.value >= -1\n", derived=True)
     keep(one.model, [own, bookkeeping], cache)
     assert [found.derived for found in remembered(one, cache)] == [False, True]
-
-
-def test_an_outline_is_carried_to_a_message_with_a_local_that_is_not_sent():
-    text = edited(
-        (HERE / "watermark.accord").read_text(),
-        (
-            "            if fetched is some payload:",
-            "            invariant fetched is some implies offset < len(Broker.log)\n"
-            "            if fetched is some payload:",
-        ),
-    )
-    assert of_messages(compile_text(text))

@@ -49,37 +49,17 @@ def test_it_is_refuted_without_a_guard(name, tmp_path):
     assert result.stdout.splitlines()[-1].startswith("refuted")
 
 
-RINGS = {
-    "the other direction": (
-        (
-            "(a.pos < a.next.pos implies not (a.pos < b.pos < a.next.pos))",
-            "(a.next.pos < a.pos implies not (a.next.pos < b.pos < a.pos))",
-        ),
-        (
-            "(a.next.pos <= a.pos implies a.next.pos <= b.pos <= a.pos)",
-            "(a.pos <= a.next.pos implies a.pos <= b.pos <= a.next.pos)",
-        ),
-    ),
-    "the origin as a node": (
-        ("Elect(id: int)", "Elect(origin: Node, id: int)"),
-        ("Elect(id) to", "Elect(self, id) to"),
-        ("on Elect(candidate)", "on Elect(origin, candidate)"),
-        ("Elect(candidate) to", "Elect(origin, candidate) to"),
-        ("elif candidate = id", "elif origin = self"),
-    ),
-    "a node that joins in": (
-        (
-            "output Leader\n\nsafety",
-            "output Leader\n        else: send Elect(id) to next\n\nsafety",
-        ),
-    ),
-}
-
-RING_WITH_ORIGINS = edited((HERE / f"{RING}.accord").read_text(), *RINGS["the origin as a node"])
+RING_WITH_ORIGINS = edited(
+    (HERE / f"{RING}.accord").read_text(),
+    ("Elect(id: int)", "Elect(origin: Node, id: int)"),
+    ("Elect(id) to", "Elect(self, id) to"),
+    ("on Elect(candidate)", "on Elect(origin, candidate)"),
+    ("Elect(candidate) to", "Elect(origin, candidate) to"),
+    ("elif candidate = id", "elif origin = self"),
+    ("Elect(a.id) to c", "Elect(a, _) to c"),
+)
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("name", RINGS)
-def test_a_ring_is_proved_without_inference(name, tmp_path):
-    text = edited((HERE / f"{RING}.accord").read_text(), *RINGS[name])
-    assert_confirmed(verified(text, tmp_path, "--no-infer", "--recheck"))
+def test_a_ring_with_origins_is_proved_without_inference(tmp_path):
+    assert_confirmed(verified(RING_WITH_ORIGINS, tmp_path, "--no-infer", "--recheck"))

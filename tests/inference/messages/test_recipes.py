@@ -62,8 +62,3 @@ def test_a_recipe_is_proved(name):
 @pytest.mark.parametrize("name", GUARDS)
 def test_it_is_not_proved_without_a_guard(name):
     assert not is_proved(edited(RECIPES[name], GUARDS[name]))
-
-
-@pytest.mark.ci
-def test_the_ring_needs_no_written_line():
-    assert is_proved(RECIPES["Ring"].partition("definition between")[0])

@@ -9,11 +9,9 @@ from accordant.finite.domains.integers import has_computed_values
 from accordant.finite.evaluate import evaluate
 from accordant.finite.structure import Structure
 from accordant.inference.derived.derivation import candidates
-from accordant.inference.derived.stating import declarations
 from accordant.inference.set_comparisons import with_set_comparisons
 from accordant.inference.simplify import simplifications
 from accordant.pipeline.proof.declarations import extended
-from accordant.pipeline.proof.sent_outlines import of_messages
 from accordant.prove.obligations import has_sums, uses_sums
 
 from tests.compiling import compile_text
@@ -103,10 +101,3 @@ def test_a_majority_is_no_comparison_of_sets():
 def test_a_test_of_a_set_that_the_handler_has_changed_is_derived():
     model = compile_text(INTEGERS).model
     assert any(has_sums(one.formula) for one in candidates(model, Deadline(None)))
-
-
-def test_an_outline_keeps_a_field_that_the_reply_does_not_pass_on():
-    outline = f"invariant mode = Wanted implies not {PAIR}\n            reply Reply"
-    one = compile_text(edited(INTEGERS, ("reply Reply", outline)))
-    (lemma,) = declarations(one.model, of_messages(one)).values()
-    assert "exists j: int: sent Request(i, j) from o to n" in " ".join(lemma.text.split())

@@ -18,7 +18,7 @@ class Kind(Enum):
     CASES = auto()
     """As a fact, but it lists the ways in which something can have come about, so it is large."""
     CARRIED = auto()
-    """An outline's formula, for a late call or a message, or a guess. It may well be false."""
+    """An outline's formula, for a late call or an output, or a guess. It may well be false."""
     PRECONDITION = auto()
     """What must hold before a task continues, if that step is to keep a claim."""
 

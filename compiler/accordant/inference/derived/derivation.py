@@ -13,7 +13,6 @@ from accordant.inference.derived import (
     pairs,
     places,
     records,
-    rings,
     scopes,
 )
 from accordant.inference.derived.candidate import Candidate, Kind
@@ -24,22 +23,18 @@ from accordant.inference.derived.preconditions import of_preconditions, precondi
 from accordant.model.system import Model
 
 
-def candidates(model: Model, deadline: Deadline, sent: Iterable[Candidate] = ()) -> list[Candidate]:
-    """Return the candidates, the most reliable ones first. Raises `OutOfTime`.
-
-    `sent` are those that outlines make for messages; see `messages`.
-    """
-    return first_candidates(Flow(model, deadline), sent)
+def candidates(model: Model, deadline: Deadline) -> list[Candidate]:
+    """Return the candidates, the most reliable ones first. Raises `OutOfTime`."""
+    return first_candidates(Flow(model, deadline))
 
 
-def first_candidates(flow: Flow, sent: Iterable[Candidate]) -> list[Candidate]:
+def first_candidates(flow: Flow) -> list[Candidate]:
     """Return the `candidates` from an analysis that the caller keeps for `further`."""
     absences = [*fresh.lemmas(flow, places.of_fresh(flow))]
-    carried = [*dict.fromkeys((*of_late_calls(flow, flow.model.properties), *sent))]
+    carried = [*dict.fromkeys(of_late_calls(flow, flow.model.properties))]
     late = of_late_calls(flow, absences)
     every = (*lemmas(flow), *absences, *carried, *late, *preconditions(flow, carried))
-    guesses = (*rings.lemmas(flow), *pairs.lemmas(flow), *records.lemmas(flow))
-    return [*dict.fromkeys((*every, *guesses))]
+    return [*dict.fromkeys((*every, *pairs.lemmas(flow), *records.lemmas(flow)))]
 
 
 def further(flow: Flow, deadline: Deadline, loops: Sequence[Candidate] = ()) -> list[Candidate]:

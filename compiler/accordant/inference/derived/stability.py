@@ -6,7 +6,7 @@ without an order both rises and falls when it is written.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from enum import Flag, auto
 from functools import lru_cache
 
@@ -15,7 +15,6 @@ from accordant.inference.derived.holders import Holder
 from accordant.inference.derived.literals import is_set, simplified, substituted
 from accordant.inference.derived.paths import Path, Write
 from accordant.inference.derived.stages import Stages
-from accordant.inference.derived.write_once import WriteOnce
 from accordant.model.system import Crashed
 from accordant.model.term import (
     BOOL,
@@ -105,12 +104,11 @@ class Stability:
     ) -> None:
         self._orders, self._known = orders, known
         self.stages = stages
-        self._write_once = WriteOnce(paths, self.is_stable)
         self.moves: dict[Symbol, dict[Path, Move]] = {}
         for path in paths:
             for symbol in path.updates:
                 self.moves.setdefault(symbol, {})[path] = self._move(path, symbol)
-        self._exposed: dict[tuple[Holder | None, Term], list[Apply]] = {}
+        self._stable: dict[tuple[Holder | None, Term], bool] = {}
         self._replaced: dict[tuple[Holder, Path, object], bool] = {}
 
     def _move(self, path: Path, symbol: Symbol) -> Move:
@@ -157,20 +155,11 @@ class Stability:
         gained = {write.row[: -symbol.unique] for write in path.gains[symbol]}
         return any(write.row[: -symbol.unique] not in gained for write in path.losses[symbol])
 
-    def is_stable(
-        self, fact: Term, holder: Holder | None = None, others: Collection[Term] = ()
-    ) -> bool:
-        """Whether a fact stays true for as long as its holder lasts; without one, for ever.
-
-        Some `others` that hold with it may show that an entry which it reads is not written again.
-        """
-        exposed = self._exposed.get((holder, fact))
-        if exposed is None:
-            exposed = self._exposed[holder, fact] = [*self._exposed_values(fact, holder)]
-        return not exposed or all(
-            others and any(one in others for one in self._write_once.conditions(entry))
-            for entry in exposed
-        )
+    def is_stable(self, fact: Term, holder: Holder | None = None) -> bool:
+        """Whether a fact stays true for as long as its holder lasts; without one, for ever."""
+        if (holder, fact) not in self._stable:
+            self._stable[holder, fact] = next(self._exposed_values(fact, holder), None) is None
+        return self._stable[holder, fact]
 
     def _exposed_values(self, fact: Term, holder: Holder | None) -> Iterator[Apply]:
         """Yield the values by whose change some path can make a fact false."""

@@ -7,7 +7,7 @@ far as equations and bounds allow. What another step could make false is left ou
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from functools import lru_cache
 from itertools import combinations, islice, permutations, product
@@ -201,9 +201,9 @@ class Transfer:
             and literal not in holder.premise
             and not any(map(holder.is_its_entry, applications([literal])))
             and not self._is_about_blank(literal)
-            and self._stability.is_stable(literal, holder, literals)
+            and self._stability.is_stable(literal, holder)
         )
-        return Facts(tuple(kept), self._gaps(holder, after, naming, literals))
+        return Facts(tuple(kept), self._gaps(holder, after, naming))
 
     def _after(self, creation: Creation, known: Sequence[Term]) -> Iterator[Term]:
         """Yield literals that hold after the step."""
@@ -317,9 +317,7 @@ class Transfer:
         sides = (side for equation in equations for side in children(equation))
         return any(isinstance(side, Apply) and side.symbol in self._blanks for side in sides)
 
-    def _gaps(
-        self, holder: Holder, after: Iterable[Term], naming: _Naming, others: Collection[Term]
-    ) -> Gaps:
+    def _gaps(self, holder: Holder, after: Iterable[Term], naming: _Naming) -> Gaps:
         bounds = [bound for literal in after for bound in self._orders.bounds(literal)]
         found: Gaps = {}
         gaps = closed(bounds)
@@ -337,7 +335,7 @@ class Transfer:
                 ):
                     continue
                 fact = self._orders.formula(Bound(low, high, 0))
-                if self._stability.is_stable(fact, holder, others):
+                if self._stability.is_stable(fact, holder):
                     found[low, high] = max(gap, found.get((low, high), gap))
         return found
 

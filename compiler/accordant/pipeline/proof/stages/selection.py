@@ -29,7 +29,6 @@ from accordant.model.term import FALSE, Term, symbols_of
 from accordant.modelcheck.novelty.search import NoveltySearch
 from accordant.pipeline.proof.declarations import with_those_that_compile
 from accordant.pipeline.proof.loop_lemmas import of_loops
-from accordant.pipeline.proof.sent_outlines import of_messages
 from accordant.pipeline.proof.stages.failing_states import FailingStates
 from accordant.prove.findings import DerivedLemmas, Findings, Unsettled
 from accordant.prove.lemmas.declaration import Declaration
@@ -104,7 +103,7 @@ def select(
     required = structs.replace(one.model, properties=kept) if optional else one.model
     try:
         flow = Flow(required, deadline.after_work(_DERIVATION), options.cache)
-        found = first_candidates(flow, of_messages(one))
+        found = first_candidates(flow)
     except OutOfTime:
         if deadline.remaining > 0:  # the work ran out, which more time would not change
             return Selected(one, is_too_large=True)
