@@ -86,7 +86,7 @@ def test_a_failing_step_is_reused_until_an_invariant_excludes_it(verify, monkeyp
     searches.clear()
     assert len(failing(verify(DRIFT + "invariant loose: Node.a > -5\n"))) == 1
     assert not searches
-    assert len(failing(verify(DRIFT + "invariant below: Node.b <= 2 * Node.a\n"))) == 1
+    assert len(failing(verify(DRIFT + "invariant even: Node.b % 2 = 0\n"))) == 1
     assert searches
     assert verify(DRIFT + "invariant twice: Node.b = 2 * Node.a\n").ok
 
