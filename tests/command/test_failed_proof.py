@@ -244,11 +244,9 @@ def test_long_names_and_a_large_state_still_fit():
     )
     text += "".join(f"invariant {x}_idle: forall n: Node: not (n.done and n.{x})\n" for x in names)
     out = text_report(failed(text), "spec.accord")
-    paragraphs = out.split("\n\n")
-    further = [one for one in paragraphs if one.startswith("Also, ")]  # one for each open claim
-    assert len(further) == len(names)
-    assert all(map(fits, further))
-    assert fits("\n\n".join(one for one in paragraphs if one not in further))
+    assert len(out.splitlines()) <= 50
+    assert max(map(len, out.splitlines())) <= 100
+    assert re.search(r"\n  also .* does not preserve \w+_idle\n", out)
     assert re.search(r"and \d+ more\n  step ", out)
 
 
