@@ -2,6 +2,7 @@
 
 from pathlib import Path
 
+import accordant
 import pytest
 from accordant.pipeline.proof.claims import VerifyOptions
 from accordant.pipeline.proof.stages.of_spec import prove_without_inference
@@ -201,3 +202,9 @@ def test_it_is_proved(name: str) -> None:
 def test_a_pair_that_can_fall_is_not() -> None:
     spec = compile_text(PAIR.replace("if s > stamp:", "if s > stamp or s < stamp:"))
     assert prove_without_inference(spec, OPTIONS).status == "not inductive"
+
+
+@pytest.mark.slow
+def test_a_round_proves_late_calls_with_further_candidates_about_a_sum() -> None:
+    spec = HERE / "refunds.accord"
+    assert accordant.verify(spec, quick=True, jobs=1, cache=False, timeout=3000).ok
