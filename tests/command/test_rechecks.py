@@ -353,7 +353,7 @@ def test_build_writes_no_module_for_a_false_proof():
     assert Path("forgetful.accord").read_text() == FORGETFUL
     result = run("build", "forgetful.accord", "once.accord", "--no-cache")
     assert (result.code, DISBELIEF in result.err) == (70, True)
-    assert [path.name for path in Path("generated").iterdir()] == ["once.py"]
+    assert not Path("generated").exists()
 
 
 @pytest.mark.parametrize("command", [("verify", "--recheck"), ("build",)])

@@ -156,8 +156,9 @@ class QuickRound(Quick):
         return super().first_searches(first, inf if self.is_hurried else both)
 
     def long_search(self, most: float, both: float) -> float:
-        """A large round has no work to spare for it."""
-        return 0.0 if self.is_hurried else super().long_search(most, both)
+        """A large round has work for it only after an edit of the code, which may be a new bug."""
+        is_edited = bool(self._record.searched) and not self._has_searched_code
+        return super().long_search(most, both) if is_edited or not self.is_hurried else 0.0
 
     @property
     def unsearched(self) -> str:

@@ -8,7 +8,7 @@ from typing import Final
 
 from msgspec import structs
 
-from accordant.deadline import allowance, time_left
+from accordant.deadline import allowance, time_left, uncounted
 from accordant.modelcheck.confirm import confirmed
 from accordant.pipeline.proof.claims import FIRST_CHECK
 from accordant.pipeline.proof.stages.scheduler import LEAST_SECONDS
@@ -112,7 +112,8 @@ def alone(state: SpecState) -> None:
     if found is not None and found.exhausted and left > _NOTICEABLE:
         state.observer.announce(Exhausted(frozenset(state.open_claims) - {*found.proved}, left))
     state.progress(0, 1, "searching for a counterexample to the unproved properties")
-    search.wait(seconds, more)
+    with uncounted():  # or a small spec's next round would be as hurried as a large one's
+        search.wait(seconds, more)
     is_stopped = not search.has_ended and state.end.remaining > 0
     if found is not None and found.exhausted and is_stopped and state.report is not None:
         from accordant.inference.patience import STALLED
