@@ -50,8 +50,8 @@ def forbidden(*arguments, **keywords):
 def work_on(verify, text):
     """Return the verdict on a text, and whether it has needed a search for lemmas."""
     shown = []
-    status = verify(text, progress=lambda done, total, message: shown.append(message)).status
-    return status, any(one.startswith(("inferring", "deriving")) for one in shown)
+    status = verify(text, progress=shown.append).status
+    return status, any(one.message.startswith(("inferring", "deriving")) for one in shown)
 
 
 @pytest.mark.parametrize(
