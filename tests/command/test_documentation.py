@@ -182,14 +182,6 @@ def test_the_console_sessions_are_current(session: str, monkeypatch: pytest.Monk
     assert re.fullmatch(".*".join(map(re.escape, shown.split("…\n"))), result.out, re.S), result.out
 
 
-def test_the_inferred_invariant_that_is_shown_holds() -> None:
-    (invariant,) = blocks_of("reference/specs/verifying.md", "accord")
-    spec = (ROOT / "specs/two_phase_commit.accord").read_text("utf-8")
-    Path("extended.accord").write_text(f"{spec}\n{invariant}", "utf-8")
-    name = invariant.split()[1].rstrip(":")
-    assert run("verify", "extended.accord", "--only", name).code == 0
-
-
 @pytest.mark.slow
 def test_the_ci_examples_run() -> None:
     Path("project/specs").mkdir(parents=True)

@@ -162,8 +162,11 @@ def test_nothing_to_prove_is_not_proved(work: Path, more: str, code: int, status
     noted = any(finding["kind"] == "nothing_claimed" for finding in report["findings"])
     assert noted == (status == "nothing claimed")
     assert run("build", "nothing.accord").code == (3 if status == "unknown" else 0)
-    module = (work / "generated" / "nothing.py").read_text()
-    assert f"PROVED: Final = {status == 'proved'}" in module
+    module = work / "generated" / "nothing.py"
+    if status == "unknown":
+        assert not module.exists()
+    else:
+        assert f"PROVED: Final = {status == 'proved'}" in module.read_text()
 
 
 @pytest.mark.ci

@@ -150,7 +150,8 @@ class Beside:
         """Whether the answers are final."""
         if self._process is not None:
             return self._process.has_ended
-        return self._ended or not self.question.names or not (self._look or self.question.work)
+        has_work = self._look or self.question.work >= _LEAST / 2
+        return self._ended or not self.question.names or not has_work
 
     @property
     def is_wanted(self) -> bool:
