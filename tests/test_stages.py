@@ -61,7 +61,8 @@ def test_the_workflow_is_valid_and_runs_every_stage():
 def test_no_test_lies_where_pytest_does_not_look():
     search = ["git", "grep", "-lE", "^(async )?def test_", "--", "tests/*.py"]
     files = subprocess.run(search, cwd=ROOT, capture_output=True, text=True, check=True).stdout
-    assert [name for name in files.split() if not os.path.basename(name).startswith("test_")] == []
+    unseen = [name for name in files.split() if not os.path.basename(name).startswith("test_")]
+    assert unseen == ["tests/examples/billing_cases.py"]  # test_readme.py runs it after a build
 
 
 def test_the_shards_take_equally_long():
