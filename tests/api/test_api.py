@@ -13,7 +13,7 @@ from xml.etree import ElementTree
 import accordant
 import pytest
 
-from tests.command.running import hear_interrupts, run
+from tests.command.running import LOCKSTEP, hear_interrupts, run
 from tests.command.test_check_trace import WEAKER, traces
 from tests.processes import started
 
@@ -72,8 +72,9 @@ def test_a_refuted_spec_is_false_and_has_a_counterexample():
 @pytest.mark.ci
 def test_a_report_names_the_option_that_kept_a_spec_from_being_proved():
     assert "the time limit was reached" in accordant.verify("paxos", timeout=0.01, cache=False).text
-    name = next(c.name for c in accordant.verify("weak.accord").claims if c.kind == "safety")
-    assert "not inferred with --only" in accordant.verify("weak.accord", only=name, search=1).text
+    Path("lockstep.accord").write_text(f"{LOCKSTEP}safety grows: Node.a >= 0\n")
+    result = accordant.verify("lockstep.accord", only="in_step", search=0.1)
+    assert "not inferred with --only" in result.text
 
 
 def test_progress_ends_with_the_result_and_never_passes_before():
