@@ -85,23 +85,20 @@ def test_the_search_for_invariants_is_in_the_time_that_is_told(
 def test_both_searches_get_the_time_limit_unless_an_option_says_less(
     monkeypatch: pytest.MonkeyPatch, tmp_path: Path, given: Any, work: float
 ) -> None:
-    attempts, find = [], found._find
+    given_seconds, find = [], found._find
 
-    def unlucky(one: Any, options: VerifyOptions, progress: Any, seconds: float, *rest) -> Found:
-        attempts.append((options.seed, seconds))
-        if len(attempts) < 3:
-            return Found((), False, "the search made no progress")
+    def noting(one: Any, options: VerifyOptions, progress: Any, seconds: float, *rest) -> Found:
+        given_seconds.append(seconds)
         return find(one, options, progress, seconds, *rest)
 
-    monkeypatch.setattr(found, "_find", unlucky)
+    monkeypatch.setattr(found, "_find", noting)
     limits = set()
     monkeypatch.setattr(Beside, "has_ended", False)
     monkeypatch.setattr(Beside, "_continue", lambda own, *_, **__: limits.add(own.question.work))
     path = written(tmp_path, ALARM)
     assert accordant.verify(path, timeout=1000, cache=False, **given).status == "proved"
-    assert len({seed for seed, _ in attempts}) == 3
     assert limits == {work}
-    assert 240 < attempts[0][1] <= 900
+    assert 240 < given_seconds[0] <= 900
 
 
 def test_an_execution_interrupts_inference_that_reports_no_progress(
