@@ -106,6 +106,16 @@ RESULTS = {
         [*ROWS, FIRST, "if next is none: return", "rows[next].n += 2", "output Out(rows[next].n)"],
         9,
     ),
+    "the same after a branch that changes it": (
+        [
+            *ROWS,
+            FIRST,
+            "if next is none: return",
+            "if rows[next].n > 5: rows[next].n := 5",
+            "output Out(rows[next].n)",
+        ],
+        5,
+    ),
     "the row of a filter": (
         [
             *ROWS,
@@ -275,6 +285,11 @@ REFUSED = {
     ),
     "an assigned result": ([FIRST, "next := some 1", FOUND], "E212"),
     "a row after a write": ([FIRST, "rows[1] := none", FOUND], "E212"),
+    "a row after a branch that writes": ([FIRST, "if started: rows[1] := none", FOUND], "E212"),
+    "a row that only one branch sets": (
+        [FIRST, "if started: rows[1] := some Row(1)", "output Out(rows[1].n)"],
+        "E212",
+    ),
     "a row after an await": ([FIRST, "await sleep(1)", FOUND], "E212"),
     "the row of a default": (["let id = min(rows, default=0)", "output Out(rows[id].n)"], "E212"),
     "the row of another set": (["let next = first id in {1} by id", FOUND], "E212"),

@@ -132,11 +132,11 @@ class Known:
         return self.in_any_state().adding(earlier)
 
     def common(self, other: Known) -> Known:
-        """Return what is known where two paths meet."""
+        """Return what is known where two paths meet. One may have found a row, and one set it."""
         return Known(
             self.present & other.present,
             self.copies & other.copies,
-            frozenset(self.found() & other.found()),
+            frozenset(filter(self.has, other.found())).union(filter(other.has, self.found())),
             self.results & other.results,
             self.selections & other.selections,
         )
