@@ -6,6 +6,7 @@ import shutil
 import subprocess
 import sys
 import tomllib
+from hashlib import sha256
 from types import SimpleNamespace
 
 import pytest
@@ -48,7 +49,9 @@ def test_the_readme_has_the_test_command_that_ci_runs():
 
 def test_the_workflow_is_valid_and_runs_every_stage():
     path = ROOT / ".github/workflows/ci.yml"
-    named = " ".join(re.findall(r"(?m)^ +- stages: (.*)", path.read_text())).split()
+    named = " ".join(
+        re.findall(r"(?m)- (?:stages:|run: .ci/run) ([a-z ]+)$", path.read_text())
+    ).split()
     shards = re.search(r"shard: \[(.*)\]", path.read_text())[1].split(", ")
     named += [f"shard-{number}" for number in shards]
     assert set(named) == {*ci("--list").stdout.split(), "shard"} - {"programs", "install"}
@@ -234,21 +237,24 @@ def test_guards_and_shards_share_one_run_of_pytest(tmp_path):
 
 def test_consecutive_runs_on_a_machine_take_turns(tmp_path):
     checkout(tmp_path, pytest='echo turn "$ACCORDANT_TURN" with "$@"', ruff="")
-    script(tmp_path / "bin/git", "", prints="0000021123")
+    script(tmp_path / "bin/git", "", prints="0000020123")
     path = f"{tmp_path / 'bin'}{os.pathsep}{os.environ['PATH']}"
 
     def runs(*names, **variables):
         done = ci(*names, root=tmp_path, PATH=path, **variables)
         return re.findall(r"turn (\w+) with .*--stage (\S+)", done.stdout)
 
-    assert runs("build", "shard") == [("34", "build"), ("34", "shard-1")]
+    assert runs("build", "shard") == [("33", "build"), ("33", "shard-1")]
     assert runs("lint") == []
     assert runs("shard", ACCORDANT_TURN="7") == [("7", "shard-8")]
     assert runs("build", "shard", ACCORDANT_TURN="all") == [("all", "build")]
-    assert runs("shard") == [("35", "shard-2")]
+    assert runs("shard") == [("34", "shard-2")]
     (tmp_path / "kept/turn").write_text("damaged")
-    assert runs("shard") == [("34", "shard-1")]
+    assert runs("shard") == [("33", "shard-1")]
     assert ci("shard", root=tmp_path, ACCORDANT_TURN="next").returncode == 2
+
+
+CI_PYTHON = (ROOT / ".python-version").read_text().strip()
 
 
 def requirements():
@@ -263,12 +269,16 @@ def test_every_requirement_is_pinned_to_a_version_that_it_allows():
     assert all(pins), "a line may have only a name and a version"
     versions = {canonicalize_name(pin[1]): pin[2] for pin in pins}
     for one in requirements():
+        if one.marker and not one.marker.evaluate({"python_version": CI_PYTHON}):
+            continue
         assert one.specifier.contains(versions[canonicalize_name(one.name)], prereleases=True)
 
 
 def test_the_lowest_libraries_have_a_turn(tmp_path):
     other = tmp_path / ".venv/other/bin"
-    checkout(tmp_path, python="")
+    checkout(tmp_path)
+    digest = sha256((ROOT / ".ci/programs").read_bytes()).hexdigest()[:12]
+    script(tmp_path / "kept" / digest / "others/oldest/bin/python", "")
     script(other / "pip", "")
     script(other / "pytest", "exit 3")
     done = ci("shard", root=tmp_path, ACCORDANT_TURN=str(stages.SHARD_COUNT))

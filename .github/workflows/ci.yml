@@ -52,17 +52,10 @@ jobs:
       - uses: actions/checkout@v4
       - run: .ci/run shard-${{ matrix.shard }}
 
-  libraries:
-    name: ${{ matrix.stages }}
+  lowest:
     if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
     runs-on: ubuntu-24.04
     timeout-minutes: 90
-    strategy:
-      fail-fast: false
-      matrix:
-        include:
-          - stages: lowest
-          - stages: newest
     steps:
       - uses: actions/checkout@v4
-      - run: .ci/run ${{ matrix.stages }}
+      - run: .ci/run lowest

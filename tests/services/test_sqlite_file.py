@@ -8,9 +8,12 @@ import ctypes
 import os
 import shutil
 import sqlite3
+import subprocess
+import sys
 import threading
 from contextlib import ExitStack, closing, contextmanager, suppress
 from ctypes import CFUNCTYPE, c_int, c_int64, c_void_p
+from pathlib import Path
 
 import pytest
 from accordant_runtime.services.connection import ServiceError
@@ -165,6 +168,20 @@ def test_a_delayed_checkpoint_loses_no_commit(path, monkeypatch, delayed, other)
     assert sql(url, "PRAGMA integrity_check") == [("ok",)]
     stored = {f"t{n}" for n in range(8) if sql(url, f"SELECT 1 FROM t{n}")}
     assert stored == acknowledged >= {"t0", "t3", "t4", "t5", "t6", "t7"}
+
+
+@pytest.mark.ci
+@pytest.mark.skipif("OLDEST_PYTHON" not in os.environ, reason="needs the SQLite of .ci/programs")
+def test_it_loses_none_with_an_sqlite_that_has_the_bug():
+    library = Path(os.environ["OLDEST_PYTHON"]).parents[1] / "lib/libsqlite3.so"
+    program = (
+        "import sqlite3, sys, pytest\n"
+        "assert sqlite3.sqlite_version_info < (3, 51, 3)\n"
+        "sys.exit(pytest.main(sys.argv[1:]))"
+    )
+    test = f"{__file__}::{test_a_delayed_checkpoint_loses_no_commit.__name__}"
+    command = [sys.executable, "-c", program, "-m", "", test]
+    subprocess.run(command, env=os.environ | {"LD_PRELOAD": str(library)}, check=True)
 
 
 def test_the_log_stays_short_and_a_reader_holds_up_nothing(path):
