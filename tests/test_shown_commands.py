@@ -90,7 +90,8 @@ ARGUMENTS = {
     "python -m benchmarks.outlines": "elector",
     "python -m benchmarks.rounds": "billing",
     "python -m benchmarks.scaling": "--sizes 3",
-    "python -m benchmarks.compiling": "--sizes 5 10",
+    "python -m benchmarks.compiling": "--kinds variables fields --factor 2",
+    "python -m benchmarks.search": "benchmarks/broken/limiter_broken.accord --seeds 1",
     "python -m accordant": "--version",
     "ACCORDANT_UPDATE_GOLDENS=1 pytest": "tests/test_readme.py -k README.md -m ci",
 }
@@ -100,6 +101,7 @@ VALUES = {
     "specs/paxos.accord specs/tutorial/textbook_raft.accord": (
         "tests/inference/protocols/election.accord"
     ),
+    "PART --spec FILE": "mined --spec tests/inference/integers/limiter.accord",
     "raft_election paxos raft --no-cache": "raft_election --no-cache",
     "build paxos --no-cache": "build two_phase_commit --no-cache",
     "benchmarks/rounds/billing.accord": "compiler/accordant/library/starters/lock.accord",
@@ -256,9 +258,9 @@ def test_the_snapshot_benchmark_reads_a_snapshot_that_is_one_value(shell: Shell)
 
 @pytest.mark.slow
 @needs("actionlint", "redis-cli")
-def test_a_new_user_on_the_newest_python(shell: Shell, tmp_path: Path) -> None:
+def test_a_new_user_on_the_oldest_python(shell: Shell, tmp_path: Path) -> None:
     """One installation, by the README's first command, serves all that the manual says of one."""
-    python = Path(os.environ.get("NEWEST_PYTHON", sys.executable)).resolve()
+    python = Path(os.environ.get("OLDEST_PYTHON", sys.executable)).resolve()
     programs = (shell.directory / ".venv/bin", python.parent, os.environ["PATH"])
     shell.environment["PATH"] = os.pathsep.join(map(str, programs))
     shell.environment["ACCORDANT_CACHE"] = str(tmp_path / "cache")

@@ -15,6 +15,7 @@ from accordant.pipeline.simulation.schedules import schedule_of
 from accordant.verdict import PropertyResult, Reachable
 from accordant_runtime.schedule import dumps, loads
 from accordant_runtime.simulation.replay import replay
+from msgspec import structs
 
 from tests.deciding import decide_claims
 from tests.flawed.cases import CASES, SPECS, Case, compiled, module
@@ -93,7 +94,9 @@ def refuted_on_the_code(case: Case, execution: object) -> None:
 
     schedule = schedule_of(model, trace, code)
     assert schedule is not None
-    monitor = Monitor(model, invariants=False)
+    # The replay ends at the first violation, and another property may fail on the way.
+    watched = tuple(p for p in model.properties if p.name == case.breaks or not case.unsafe)
+    monitor = Monitor(structs.replace(model, properties=watched), invariants=False)
     played = replay(code, loads(code, dumps(code, schedule)), monitor)
 
     # Every step was one of the code and of the model, and the last one breaks the property.

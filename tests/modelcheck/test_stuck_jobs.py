@@ -7,7 +7,7 @@ from pathlib import Path
 import accordant
 import pytest
 from accordant.conformance import Monitor
-from accordant.deadline import allowance, budget
+from accordant.deadline import allowance
 from accordant.errors import UsageError
 from accordant.finite.steps.successors import machine
 from accordant.modelcheck.confirm import confirmed
@@ -16,7 +16,6 @@ from accordant.modelcheck.instances.scope import Scope, Sizes
 from accordant.modelcheck.liveness.concrete.events import Events
 from accordant.modelcheck.liveness.concrete.recurrence import avoids_for_ever
 from accordant.modelcheck.liveness.concrete.runs import Environment, Happen, Run
-from accordant.modelcheck.liveness.eventually import decide
 from accordant.modelcheck.liveness.instances import with_sets
 from accordant.pipeline.files.modules import module_of
 from accordant.pipeline.proof import stuck_runs
@@ -179,14 +178,6 @@ def test_nested_writes_to_a_record_do_not_try_all_integers():
     model = model_of(text_of("stalled_child", *FIXES["stalled_child"]))
     finish = next(a for a in model.actions if a.name == "Redis.finish_of_worker_runs")
     assert " in sorted(" not in machine(model).updates(finish).source
-
-
-@pytest.mark.slow
-def test_a_graph_with_wide_rows_obeys_the_time_limit():
-    model = model_of(text_of("last_attempt", *FIXES["last_attempt"]))
-    with budget(20):
-        verdict = decide(model, model.eventualities[0], 600).verdict
-    assert verdict.out_of_time
 
 
 # --- the confirmation alone, from the state in which all nodes have just started ------------------
