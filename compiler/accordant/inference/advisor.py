@@ -34,6 +34,10 @@ def needs(
     }
     with suppress(OutOfTime):
         scope = sizes.longer(narrow, sizes.affordable(narrow, free))
+        if all(one.action is None for one in obligations):
+            # A core may suffice only because the instance is small. Without a step, a larger one
+            # costs little. Needed by tests/inference/logs/fetch.accord.
+            scope = sizes.longer(narrow, scope, effort=4)
         steps = StepSolver(model, scope, Deadline(seconds), SparseTransition)
         for obligation in (one for one in obligations if one.name in clauses):
             if (names := _least(steps, clauses, obligation)) is not None:

@@ -188,11 +188,11 @@ def greater(model: Model, scope: Scope) -> Iterator[Scope]:
             yield one
 
 
-def longer(model: Model, scope: Scope) -> Scope:
+def longer(model: Model, scope: Scope, effort: int = 1) -> Scope:
     """Return an instance with one more value of each ordered sort, as far as that is affordable."""
     for sort in model.orders:
         more = scope.resized(sort.name, scope.size(sort.name) + 1)
-        if scope.size(sort.name) > 1 and _cells(model, dict(more.sizes)) <= _GROUNDED:
+        if scope.size(sort.name) > 1 and _cells(model, dict(more.sizes)) <= effort * _GROUNDED:
             scope = more
     return scope
 
