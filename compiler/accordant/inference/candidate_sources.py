@@ -49,6 +49,10 @@ _WALKS = 200
 _KEPT, _MINED = 3000, 800
 """The most samples of a replicated log, and those of them on which every candidate is tested."""
 
+_ATTEMPTS = 3
+"""The seeds for a replicated log. A candidate needs a sample to which it applies, and the other
+candidates decide whether the solver finds its proof within the budget."""
+
 _DEEP, _COMPILED = 1.0, 40_000
 """The work for the first samples of the backward search, and the most of a compiled instance."""
 
@@ -233,15 +237,18 @@ class Replicated(_Selecting[Candidate]):
         seed = self.options.seed
         if (log := recognise(self.model, appended_lists, seed)) is None:
             return "no candidate invariants make the claims inductive"
-        reason = self._attempt(log, seed)
-        if reason and not self.problem.samples.broken:
-            # A candidate needs a sample to which it applies, and some explorations stay shallow.
-            first = self.selection
-            try:
-                reason = self._attempt(log, seed + 1)
-            except OutOfTime:
-                self.selection = first
-                raise
+        best: tuple[int, Selection[Candidate] | None, str] = -1, None, ""
+        try:
+            for attempt in range(_ATTEMPTS):
+                reason = self._attempt(log, seed + attempt)
+                if not reason or self.problem.samples.broken:
+                    return reason
+                if (proved := len(self.inductive() or ())) > best[0]:
+                    best = proved, self.selection, reason
+        except OutOfTime:
+            self.selection = best[1] or self.selection
+            raise
+        _, self.selection, reason = best
         return reason
 
     def _attempt(self, log: ListLog, seed: int) -> str:
