@@ -152,7 +152,8 @@ try:
     with interruptible():
         try:
             print("ready", flush=True)
-            time.sleep(60)
+            while True:  # a signal that comes just before a sleep does not end it
+                time.sleep(0.01)
         except KeyboardInterrupt:
             pass  # as a destructor's is
         {rest}

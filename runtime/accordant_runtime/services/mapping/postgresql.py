@@ -387,7 +387,7 @@ class PostgreSQL:
 
     def wire(self, value: object) -> Wire:
         """Return the text of a driver's value. It refuses what would make a query fail."""
-        if isinstance(value, int) and max(value, ~value).bit_length() >= _BITS["int8"]:
+        if isinstance(value, int) and max(value, -1 - value).bit_length() >= _BITS["int8"]:
             raise ValueError("too large")
         if isinstance(value, Decimal) and abs(value.adjusted()) > _LARGEST_EXPONENT:
             raise ValueError("too large")
