@@ -1,5 +1,6 @@
 """A user's job gives the result of a sequential run, or says why it gives none."""
 
+import io
 import json
 import os
 import re
@@ -204,7 +205,8 @@ def test_the_memory_of_tasks_does_not_grow_with_the_input(monkeypatch):
             tracemalloc.stop()
 
     # The input has 5 MB. A small run is no yardstick, since it opens fewer runs at once.
-    assert peak(50) < 5 * tasks.BUFFER_BYTES
+    of_files = (runs.OPEN_AT_ONCE + 2) * io.DEFAULT_BUFFER_SIZE
+    assert peak(50) < 5 * tasks.BUFFER_BYTES + of_files
 
 
 @pytest.mark.parametrize(

@@ -166,6 +166,7 @@ def test_no_late_call_contradicts_an_outcome(store, calls, request):
     assert everything(store) == FULL
 
 
+@pytest.mark.filterwarnings("ignore:.*fork:DeprecationWarning")
 def test_a_forked_child_and_its_parent_both_work(store):
     child = multiprocessing.get_context("fork").Process(target=store.put, args=("k0", 1))
     child.start()

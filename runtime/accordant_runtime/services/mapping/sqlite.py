@@ -231,7 +231,7 @@ class SQLite:
 
     def wire(self, value: object) -> Wire:
         """Return a driver's value as SQLite holds it."""
-        if isinstance(value, int) and max(value, ~value).bit_length() < _BITS:
+        if isinstance(value, int) and max(value, -1 - value).bit_length() < _BITS:
             return int(value)
         if isinstance(value, str):
             return value.encode().decode()  # which refuses a lone surrogate
