@@ -176,10 +176,15 @@ def test_no_stage_overruns_its_budget(monkeypatch, name):
     options = VerifyOptions(search_seconds=2.0, counterexample_seconds=1.0)
     state = first_state(one, options, infer_seconds=600)
 
+    def done(engine):
+        """The search counts for itself what it does after all other engines."""
+        is_alone = engine.stage is Stage.SEARCH and state.search is not None
+        return state.search.work if is_alone else meter().done
+
     def measured(engine, state):
-        work, begun = meter().done, cpu_seconds()
+        work, begun = done(engine), cpu_seconds()
         engine.run(state)
-        work, seconds = meter().done - work, cpu_seconds() - begun
+        work, seconds = done(engine) - work, cpu_seconds() - begun
         assert work <= 20.5, engine.stage
         assert seconds <= OVERRUN * (seconds_per_unit() * (work + 0.2) + compiling), engine.stage
 
