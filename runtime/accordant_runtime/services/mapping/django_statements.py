@@ -121,10 +121,12 @@ class DjangoBuilder:
         """The field sees an expression, as it does in `update(name=F("other"))`."""
         source = field.source
         arguments = _expressions.RawSQL("%s", [term], source), self._compiler, self._connection
-        if field.uses_sql and hasattr(source, "get_placeholder_sql"):  # since Django 6.1
-            return _expressions.RawSQL(*source.get_placeholder_sql(*arguments))
-        if field.uses_sql and hasattr(source, "get_placeholder"):
-            return _expressions.RawSQL(source.get_placeholder(*arguments), [term])
+        for members in map(vars, type(source).__mro__ if field.uses_sql else ()):
+            # Django 6.1 derives the second method from the first, but then unescapes each `%%`.
+            if "get_placeholder" in members:
+                return _expressions.RawSQL(source.get_placeholder(*arguments), [term])
+            if "get_placeholder_sql" in members:
+                return _expressions.RawSQL(*source.get_placeholder_sql(*arguments))
         return self._expression(term)
 
 
