@@ -21,7 +21,12 @@ ONCE = (Path(__file__).parent / "once.accord").read_text("utf-8")
 """A small spec that is proved."""
 FORGETFUL = ONCE.replace("durable kept", "kept")
 """Refuted: a crash forgets what was told."""
-WEAK = ONCE[: ONCE.index("invariant")].replace("kept is none", "kept is none or kept = some value")
+WEAK = (
+    ONCE[: ONCE.index("invariant")]
+    .replace("option Value = none", "set Value")
+    .replace("kept is none", "kept - value = {}")
+    .replace("kept := some value", "kept := {value}")
+)
 """Not inductive: true, but it lacks an invariant, and its guard keeps that from being derived."""
 LOCKSTEP = """protocol Lockstep
 request Go

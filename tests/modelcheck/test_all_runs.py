@@ -271,5 +271,6 @@ def test_the_runs_for_one_claim_do_not_answer_for_another():
     counter = "protocol P\nrequest Up\nrole N single:\n    n: int\n    on request Up: n += 1\n"
     search = Search(model_of(f"{counter}safety low: N.n < 2\nsafety positive: N.n >= 0\n"))
     search.novelty.violation("positive", 0.4)
-    assert search._all_runs(["low", "positive"]).violation(1).name == "low"
+    search._all_runs(["low", "positive"])  # it has yet to find its violation
     assert search._all_runs(["positive"]).violation(0.1) is None
+    assert search._all_runs(["low", "positive"]).violation(1).name == "low"

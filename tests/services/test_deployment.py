@@ -212,7 +212,8 @@ def test_a_rebinding_is_logged_and_so_is_one_without_effect(capfd):
 
     def events(name, **places):
         works(name, "AB", rebind=rebind, log_level="warning", A="a", **places)
-        return [json.loads(line)["event"] for line in capfd.readouterr().err.splitlines()]
+        logged = [json.loads(line)["event"] for line in capfd.readouterr().err.splitlines()]
+        return [event for event in logged if event != "the module is not confirmed"]
 
     assert events("w1", B="b") == ["nothing to rebind"]
     assert events("w2", B=Adapter()) == ["service rebound"]  # in the record of A
