@@ -56,6 +56,9 @@ from accordant_runtime.services.sql.transaction import (
 _ATTEMPTS: Final = 4
 """Rolling back frees only our own locks, so a deadlock through one of the caller's comes again."""
 
+_REFITS: Final = 10
+"""Migrations come in a row, and each of them can outdate one attempt of a call."""
+
 _KEPT_PLACES: Final = 256
 _SAVEPOINT: Final = "SAVEPOINT accordant_start"
 _in_use: Final[dict[int, Lender]] = {}
@@ -89,7 +92,7 @@ class DirectCalls:
         Raises `CallRefused`, `ServiceError`, and the library's own errors.
         """
         name = f"{self._declaration.name}.{operation}"
-        attempts = {Conflict: _ATTEMPTS, Duplicate: 2, Outdated: 2, _Restart: _ATTEMPTS}
+        attempts = {Conflict: _ATTEMPTS, Duplicate: 2, Outdated: _REFITS, _Restart: _ATTEMPTS}
         plan = Plan()
         while True:
             try:
