@@ -8,7 +8,7 @@ from functools import partial
 import accordant
 import pytest
 from accordant.cache import Cache, RunCache
-from accordant.deadline import budget, meter
+from accordant.deadline import OutOfTime, budget, meter
 from accordant.document.proofs import Profile
 from accordant.frontend import compile_file
 from accordant.options.stages import Stage
@@ -72,6 +72,16 @@ def test_a_stage_that_overruns_the_limit_leaves_the_report_of_the_earlier_ones(
     result = verify(tmp_path, LOCKSTEP, search=0.1)
     assert "does not preserve in_step" in result.text
     assert "the time limit was reached" in result.text
+    assert result.status == "unknown"
+
+
+def test_an_inference_that_is_cut_off_leaves_the_claim_unknown(tmp_path, monkeypatch):
+    def cut_off(*_):
+        raise OutOfTime
+
+    monkeypatch.setattr("accordant.pipeline.proof.stages.inference.find_beside", cut_off)
+    result = verify(tmp_path, LOCKSTEP, search=0.1)
+    assert "does not preserve in_step" in result.text
     assert result.status == "unknown"
 
 

@@ -36,7 +36,7 @@ def test_a_whole_float_is_an_integer():
 @pytest.mark.slow
 def test_a_nul_in_a_path_is_the_specs_error():
     Path("a.accord").write_text('protocol A\nupgrades from "a\0b.accord"\n')
-    assert answer("check", spec="a.accord")["report"].startswith("a.accord:2: ")
+    assert answer("check", spec="a.accord")["report"].count("--> a.accord:2:") == 1
 
 
 @pytest.mark.ci

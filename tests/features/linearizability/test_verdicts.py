@@ -14,7 +14,7 @@ from accordant.frontend import compile_file
 from accordant.model.assumptions import statements
 from accordant.modelcheck.instances.enumeration import operation_scopes
 from accordant.modelcheck.linearizability.check import decide
-from accordant.verdict import Unknown
+from accordant.verdict import Reachable, Unknown
 
 from tests.compiling import model_of
 
@@ -155,6 +155,12 @@ def test_a_write_that_a_crash_loses_refutes_it(text: str, tmp_path: Path, proofs
     assert "Not linearizable" in result.html()
     with pytest.raises(accordant.SpecError):
         accordant.build(spec, output=tmp_path, cache=proofs)
+
+
+def test_the_check_of_all_histories_finds_the_lost_write_by_itself() -> None:
+    """In `verify` the random search comes first, but a pass rests on this check."""
+    model = model_of(LOCAL.replace("durable value", "value"))
+    assert isinstance(decide(model, model.linearizabilities[0], 60.0, 100_000), Reachable)
 
 
 @pytest.mark.ci
