@@ -18,6 +18,7 @@ def answer(result: int | str, instance: Instance, directory: Path) -> int | str:
 
 @pytest.mark.skipif(sys.platform != "linux", reason="the benchmark reads /proc")
 @pytest.mark.parametrize(("result", "passes"), [(288, True), (287, False), ("violated", False)])
+@pytest.mark.filterwarnings("ignore:.*fork:DeprecationWarning")
 def test_another_count_fails(
     result: int | str, passes: bool, capsys: pytest.CaptureFixture[str]
 ) -> None:

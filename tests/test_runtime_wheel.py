@@ -42,12 +42,12 @@ class Counter:
         return self.n
 
 async def main():
-    async with runtime.start("raft", "s1", "cluster.toml", "plain") as node:
+    async with runtime.start("raft", "s1", "plain/cluster.toml", "plain/data") as node:
         print(node.id)
 
 asyncio.run(main())
 from accordant_runtime import replicated
-with replicated.start(Counter, "s1", "cluster.toml", "counter") as counter:
+with replicated.start(Counter, "s1", "counter/cluster.toml", "counter/data") as counter:
     print(counter.add(2), counter.add(3))
 """
 
@@ -262,6 +262,9 @@ def test_nodes_run_by_the_api_and_by_the_command(environment: Path, tmp_path: Pa
         f'protocol = "Raft"\n[nodes.s1]\nrole = "Server"\n'
         f'address = "127.0.0.1:{peers}"\nclients = "127.0.0.1:{clients}"\n'
     )
+    for name in ("plain", "counter"):  # a cluster's file remembers where its nodes have run
+        (tmp_path / name).mkdir()
+        shutil.copy(tmp_path / "cluster.toml", tmp_path / name)
     python = environment / "bin" / "python"
     assert run(tmp_path, python, "-c", EMBEDDED) == "s1\n2 5\n"
 

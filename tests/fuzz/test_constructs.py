@@ -70,7 +70,8 @@ PROVED = {
 def test_a_proof_about_links_clocks_or_services_is_confirmed(words):
     outcome = examine(PROVED[words])
     assert not outcome.findings, "\n".join([outcome.text, *outcome.findings])
-    assert outcome.kind == "model checker: holds; prover: proved; simulator: recovers"
+    checked = "unknown" if "deadline" in words else "holds"  # it has no clocks for liveness
+    assert outcome.kind == f"model checker: {checked}; prover: proved; simulator: recovers"
     assert words in outcome.text
 
 

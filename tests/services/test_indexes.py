@@ -61,7 +61,8 @@ class Observed:
             return ran
 
         def finding(searcher, kind, queries, *summand):
-            if not (found := find(searcher, kind, queries, *summand)):
+            found = find(searcher, kind, queries, *summand)
+            if not found and kind != "rows":  # which only mapped tables answer
                 self.scanning.add(self.name)
             return found
 

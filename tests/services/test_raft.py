@@ -406,7 +406,7 @@ def test_callers_of_another_state_are_refused(store, tmp_path, monkeypatch):
         assert await answered(tables[0], "get") == 0
         with monkeypatch.context() as patch:
             patch.setattr(declared_commands, "encode_request", lambda _: "[" * 10**5 + "]" * 10**5)
-            with pytest.raises(Unknown, match="recursion"):
+            with pytest.raises(Unknown, match=r"recursion|Stack overflow"):
                 await tables[0].call("add", ())
         assert await answered(tables[0], "add") == 1
         await servers.restore(tmp_path / "empty")

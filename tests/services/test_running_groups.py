@@ -137,6 +137,7 @@ def test_each_group_has_its_own_state_and_more_can_be_added(spec):
 @both
 def test_a_new_node_cannot_mix_up_the_instances(spec):
     opens(spec, a="a", b="b")
+    Path("staging.db").touch(0o600)  # a second, empty service beside the first must be wanted
     opens(spec, directory="staging", b="foreign")
     for message, groups in [
         ("Store.c: its URL leads to the state of the group `a`", {"c": "a"}),
