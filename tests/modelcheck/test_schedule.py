@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import gc
+import weakref
 from dataclasses import replace
 from pathlib import Path
 
@@ -17,6 +19,7 @@ from accordant.modelcheck.explicit.exhaustive import (
     Visited,
 )
 from accordant.modelcheck.instances.enumeration import growing_scopes
+from accordant.modelcheck.novelty.search import NoveltySearch
 from accordant.modelcheck.replay import violations
 
 OVERSOLD = Path(__file__).parent / "lists/oversold.accord"
@@ -116,6 +119,24 @@ def test_a_deep_turn_keeps_to_the_given_sizes_and_shortens_what_it_finds() -> No
     assert (seen.ending, seen.deep.sizes) == ("broken", (scope.describe(model),))
     assert "one_history" in violations(model, seen.found.trace)
     assert seen.found.bound.endswith("has fewer steps")
+
+
+def test_a_deep_turn_frees_its_search_without_the_cycle_collector(monkeypatch) -> None:
+    """A search has hundreds of megabytes in C, of which the collector knows nothing."""
+    searches = []
+
+    def watched(*arguments):
+        searches.append(weakref.ref(search := NoveltySearch(*arguments)))
+        return search
+
+    monkeypatch.setattr("accordant.modelcheck.explicit.exhaustive.NoveltySearch", watched)
+    model = compile_file(TERMS).model
+    gc.disable()
+    try:
+        Turn(0, next(growing_scopes(model)), 600.0, deep=0.01).take(model, ExploreOptions())
+        assert [search() for search in searches] == [None]
+    finally:
+        gc.enable()
 
 
 def test_assumptions_that_allow_only_small_instances_are_not_vacuous(tmp_path) -> None:

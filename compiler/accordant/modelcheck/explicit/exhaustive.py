@@ -14,7 +14,7 @@ import dataclasses
 import math
 import time
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
-from contextlib import suppress
+from contextlib import closing, suppress
 from dataclasses import dataclass
 from functools import partial
 from itertools import islice
@@ -73,9 +73,12 @@ or so much work, bit vectors cannot hold it."""
 _FOR_RUNS, _RUNS_TURN = 0.9, 2.0
 """The share of the time that is left for all runs within a budget, and the work of their turns."""
 
-_ALONE = 4.0
+_ALONE, _ALONE_SHARE = 16.0, 0.25
+"""The work of the probe of an only instance, and the most as a share of the time limit. It takes
+about as much CPU time as the turn of novelty search that it saves if it finishes."""
+
 _ALONE_SECONDS = 20.0
-"""The work of the probe of an only instance, and the time limit below which it has none."""
+"""Below this time limit, an only instance has neither."""
 
 _FEW_ACTIONS = 30
 _SHORTEST = 2.5
@@ -286,13 +289,14 @@ def _deep_turn(model: Model, options: ExploreOptions, turn: Turn, until: float |
         allowance(turn.deep),
     )
     runs, found = AllRuns(search, needs, options.sizes or {}, options.memory), None
-    while found is None and deadline.remaining > 0:
-        before = meter().done
-        found = next(search.violations(names, min(_RUNS_TURN / 2, deadline.work_left)), None)
-        if found is None and turn.all_runs:
-            found = runs.violation(min(_RUNS_TURN, deadline.work_left))
-        if meter().done == before:
-            break
+    with closing(runs):
+        while found is None and deadline.remaining > 0:
+            before = meter().done
+            found = next(search.violations(names, min(_RUNS_TURN / 2, deadline.work_left)), None)
+            if found is None and turn.all_runs:
+                found = runs.violation(min(_RUNS_TURN, deadline.work_left))
+            if meter().done == before:
+                break
     bound = search.bound and replace(search.bound, runs=runs.bound)
     seen = Seen(Visited(turn.scope, 0, 0, 0, False), "done", deep=bound)
     if found is None:
@@ -355,7 +359,8 @@ class Schedule:
                 if self._probed >= max(_BEFORE_DEEP, sum(self._deep_turns)):
                     yield from self._deep_turn(turn.scope)
         elif first and self._seconds >= _ALONE_SECONDS and (only := self._agenda.choose()):
-            yield Turn(0, only.scope, self._deadline.remaining, _ALONE)
+            work = min(_ALONE, _ALONE_SHARE * self._seconds)
+            yield Turn(0, only.scope, self._deadline.remaining, work)
             if not only.finished:
                 yield from self._deep_turn(only.scope)
         last = None

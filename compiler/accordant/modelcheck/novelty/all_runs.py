@@ -103,6 +103,10 @@ class AllRuns:
             self.has_ended = True
         return None
 
+    def close(self) -> None:
+        """End it. Until then a reference cycle keeps its memory in C, and that of the search."""
+        self._turns.close()
+
     def _all_turns(self) -> Turns[Found]:
         search, model = self._search, self._search.model
         assert search.compiled is not None
