@@ -25,6 +25,17 @@ class Marked(models.TextField):
         return f"lower(substr({sql}, %s))", [*params, 2]
 
 
+class Versioned(Marked):
+    """It has a method for each version of Django, and they differ."""
+
+    def get_placeholder(self, value, compiler, connection):
+        return "'5' || upper(%s)"
+
+    def get_placeholder_sql(self, value, compiler, connection):
+        text, parameters = compiler.compile(value) if hasattr(value, "as_sql") else ("%s", [value])
+        return f"%s || upper({text})", ["6", *parameters]
+
+
 def check(file, url):
     settings.configure(DATABASES={"default": django_database(url)}, USE_TZ=True)
     django.setup()
@@ -34,6 +45,7 @@ def check(file, url):
         kept = Marked(null=True)
         stock = models.IntegerField(db_column="in %%s")
         name = Marked(default="new")
+        note = Versioned(default="n")
         code = models.TextField(default=Upper(Concat(models.Value("a%"), models.Value("b"))))
 
         class Meta:
@@ -56,10 +68,11 @@ def check(file, url):
                 pass
 
     columns = '"the id" text PRIMARY KEY, kept text, "in %s" int, name text UNIQUE, code text'
-    sql(url, f"CREATE TABLE kept ({columns})")
+    sql(url, f"CREATE TABLE kept ({columns}, note text)")
     Item.objects.create(id="old", kept="y", stock=0, name="old")
     connection.close()
     asyncio.run(main())
     rows = sql(url, "SELECT * FROM kept ORDER BY 1")
-    assert rows == [("a", "%X", 2, "%NEW", "A%B"), ("old", "%Z", 0, "%OLD", "A%B")]
+    note = "6N" if django.VERSION >= (6, 1) else "5N"
+    assert rows == [("a", "%X", 2, "%NEW", "A%B", note), ("old", "%Z", 0, "%OLD", "A%B", note)]
     assert Item.objects.get(id="a").kept == "x"
