@@ -21,6 +21,7 @@ pytest_plugins = [
     "tests.resume",
     "tests.compile_once",
     "tests.compiled_c",
+    "tests.unclosed",
 ]
 
 os.environ.pop("GITHUB_ACTIONS", None)  # commands say more in a job of GitHub's

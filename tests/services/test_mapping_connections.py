@@ -9,6 +9,7 @@ import sqlite3
 import ssl
 import subprocess
 from contextlib import closing
+from itertools import chain, repeat
 
 import pytest
 import sqlalchemy as sa
@@ -212,6 +213,15 @@ def test_a_relative_path_names_the_file_that_the_engine_opens(tmp_path, monkeypa
     assert call(unchecked(engine, stock=stock()), "add", "a", 1) == 1
     with engine.connect() as connection:
         assert connection.exec_driver_sql("SELECT * FROM items").all() == [("a", 1)]
+
+
+def test_an_engine_that_changes_its_file_is_refused(sqlite, tmp_path):
+    sql(sqlite, ITEMS)
+    files = chain([sqlite.removeprefix("sqlite:///")], repeat(tmp_path / "other.db"))
+    engine = engine_of(
+        sqlite, creator=lambda: sqlite3.connect(next(files), check_same_thread=False)
+    )
+    assert "the application now opens" in refusal(unchecked(engine, stock=stock()))
 
 
 # --- adapters and functions ---

@@ -45,7 +45,15 @@ class Copy:
         self.is_open = True
         """Whether `keep` is to be told."""
         self._path = target / name
-        self._connection = connection = sqlite3.connect(self._path, isolation_level=None)
+        self._connection = sqlite3.connect(self._path, isolation_level=None)
+        try:
+            self._create_tables()
+        except BaseException:
+            self.close()
+            raise
+
+    def _create_tables(self) -> None:
+        connection, cursor = self._connection, self._cursor
         connection.execute("PRAGMA journal_mode = OFF")  # it is synced as a whole, or removed
         connection.execute("PRAGMA synchronous = OFF")
         tables = cursor.execute(

@@ -3,16 +3,19 @@
 from __future__ import annotations
 
 import sqlite3
-from contextlib import suppress
+from collections.abc import Callable
+from contextlib import ExitStack, suppress
 from functools import partial
 from pathlib import Path
-from typing import Any, Final
+from typing import Final, TypeVar
 
 from accordant_runtime import threads
 from accordant_runtime.services.engines.fork_guard import ForkGuard
 from accordant_runtime.services.mapping.library import Library, connection_problem
 from accordant_runtime.services.sql.database_urls import ApplicationURL, sqlite_url
 from accordant_runtime.services.sql.transaction import Unusable
+
+_Result = TypeVar("_Result")
 
 _FILE: Final = "SELECT file FROM pragma_database_list WHERE name = 'main'"
 
@@ -33,42 +36,61 @@ def _connection(library: Library, file: str) -> sqlite3.Connection | None:
     A thread that forks must be able to close it (fork_guard.py).
     """
     found, connection = _opened(library, keeps=True)
-    if Path(found) != Path(file):
-        raise Unusable(
-            f"the application now opens {found}, and no longer {file}; give it an absolute path"
-        )
-    if isinstance(connection, sqlite3.Connection):
-        with suppress(sqlite3.ProgrammingError):
-            connection.commit()
-            if hasattr(connection, "autocommit"):  # since Python 3.12
-                connection.autocommit = vars(sqlite3)["LEGACY_TRANSACTION_CONTROL"]
-                connection.commit()
-            connection.isolation_level = None
-            connection.row_factory = None
-            connection.text_factory = str
-            # The node would lock the other files too, in each call.
-            for _, name, _ in connection.execute("PRAGMA database_list").fetchall():
-                if name not in ("main", "temp"):
-                    connection.execute("DETACH ?", [name])
-            return connection
-    return None
+    with ExitStack() as stack:
+        if connection is not None:
+            stack.callback(connection.close)
+        if Path(found) != Path(file):
+            raise Unusable(
+                f"the application now opens {found}, and no longer {file}; give it an absolute path"
+            )
+        if connection is not None:
+            _reset(connection)
+        stack.pop_all()
+    return connection
 
 
-def _opened(library: Library, *, keeps: bool) -> tuple[str, Any]:
-    """Return the file and the driver's connection. Raises `Unusable` and `sqlite3.Error`."""
+def _reset(connection: sqlite3.Connection) -> None:
+    connection.commit()
+    if hasattr(connection, "autocommit"):  # since Python 3.12
+        connection.autocommit = vars(sqlite3)["LEGACY_TRANSACTION_CONTROL"]
+        connection.commit()
+    connection.isolation_level = None
+    connection.row_factory = None
+    connection.text_factory = str
+    # The node would lock the other files too, in each call.
+    for _, name, _ in connection.execute("PRAGMA database_list").fetchall():
+        if name not in ("main", "temp"):
+            connection.execute("DETACH ?", [name])
 
-    def connect() -> tuple[str, Any]:
+
+def _opened(library: Library, *, keeps: bool) -> tuple[str, sqlite3.Connection | None]:
+    """Return the file, and the connection if it is kept. Raises `Unusable` and `sqlite3.Error`."""
+
+    def connect() -> tuple[str, sqlite3.Connection | None]:
         with library.session({}) as session:
             file = session.ask(_FILE)
-            session.is_kept = keeps and isinstance(session.driver, sqlite3.Connection)
-            return file, session.driver
+            # One that is bound to this thread could not be closed later.
+            session.is_kept = keeps and _works_in_any_thread(session.driver)
+            return file, session.driver if session.is_kept else None
 
-    result = threads.Future[tuple[str, Any]]()
-    threads.start(partial(threads.settle, result, connect), "mapping")
     try:
-        return result.result()
+        return _in_new_thread(connect)
     except Exception as error:
         for cause in error, error.__cause__:  # the libraries wrap the driver's errors
             if isinstance(cause, sqlite3.Error):
                 raise cause from None
         raise Unusable(connection_problem(error)) from None
+
+
+def _works_in_any_thread(driver: object) -> bool:
+    if isinstance(driver, sqlite3.Connection):
+        with suppress(sqlite3.ProgrammingError):
+            _in_new_thread(lambda: driver.cursor().close())
+            return True
+    return False
+
+
+def _in_new_thread(function: Callable[[], _Result]) -> _Result:
+    result = threads.Future[_Result]()
+    threads.start(partial(threads.settle, result, function), "mapping")
+    return result.result()
