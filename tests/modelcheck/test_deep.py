@@ -171,3 +171,34 @@ def test_two_events_may_have_to_lie_between_250_and_1000_ms_apart(name, only_in_
 def test_a_bug_that_needs_messages_or_calls_left_over_from_long_before(name) -> None:
     model = compile_spec(f"benchmarks/broken/{name}.accord").model
     assert isinstance(confirmed(model, NoveltySearch(model).violation(None, LONG)), Reachable)
+
+
+COURSES = """protocol Courses
+opaque Course
+opaque Student
+request Join(course: Course, student: Student)
+output Overfull
+service School:
+    enrolled: set (Course, Student)
+    taken: map Course to int
+    operation has_room(course: Course): bool = taken[course] < 5
+    operation join(course: Course, student: Student):
+        if (course, student) in enrolled: return
+        enrolled += (course, student)
+        taken[course] += 1
+        if taken[course] > 5: output Overfull
+role Web:
+    async on request Join(course, student):
+        let room = await School.has_room(course)
+        if room: await School.join(course, student)
+safety fits: not output Overfull
+"""
+
+
+@pytest.mark.slow
+def test_a_race_for_the_last_seat_needs_more_ids_than_the_usual_instances_have() -> None:
+    model = model_of(COURSES)
+    search = NoveltySearch(model)
+    assert isinstance(confirmed(model, search.violation(None, 20)), Reachable)
+    assert search.instances["fits"].size("Student") == 6
+    assert NoveltySearch(model, sizes={"Student": 5}).violation(None, 2) is None

@@ -7,12 +7,12 @@ verdicts depend on them, so a change here changes results. `agenda` shares work 
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Container, Iterable, Iterator, Mapping, Sequence
 from itertools import combinations_with_replacement, islice, product
 from operator import mul
 from typing import Final, TypeAlias
 
-from accordant.finite.domains.integers import counter_literals
+from accordant.finite.domains.integers import counter_literals, integer_range
 from accordant.finite.domains.links import burst
 from accordant.model.sorts import OpaqueSort, RoleSort
 from accordant.model.system import Linearizability, Model
@@ -58,6 +58,9 @@ equal delayed calls."""
 
 LIVENESS_CAPACITY: Final = 2
 """The capacity of links for liveness. A required instance with a full link is rerun with more."""
+
+_CAPACITIES: Final = range(3, 13)
+"""The usual instances can exceed a smaller capacity, and random walks rarely fill a larger one."""
 
 _LARGER: Final = range(4, 8)
 """Numbers of nodes that are tried if fewer allow no instance, or none with one of the `faults`."""
@@ -143,6 +146,23 @@ def novelty_scopes(
         named = _enlarged(_named(model, sizes, fixed), least)
         found |= dict.fromkeys(with_parameters(model, named, given=given))
     yield from found
+
+
+def capacity_scopes(model: Model, scope: Scope, given: Container[str] = ()) -> Iterator[Scope]:
+    """Yield variants of an instance that have enough opaque values to exceed a capacity.
+
+    Any small constant may be one, such as a number of seats. Only one type grows at a time, so that
+    steps still meet on the other keys. Fresh values are taken in order, so they can always grow.
+    """
+    limits = [n for n in integer_range(model, dict(scope.parameters), 0) if n in _CAPACITIES]
+    if not limits:
+        return
+    sorts = [d.sort for d in model.sorts_of(OpaqueSort) if d.sort != model.call_sort]
+    free, drawn = [sort for sort in sorts if sort.name not in given], drawn_sorts(model)
+    for keys in [[sort] for sort in free if sort not in drawn] or [[]]:
+        needs = {sort.name: max(limits) + 2 for sort in free if sort in drawn or sort in keys}
+        if (sizes := _enlarged(scope.sizes, needs)) != scope.sizes:
+            yield Scope(sizes, scope.parameters, scope.free_quorums)
 
 
 def run_scope(model: Model, needs: Sequence[Needs], given: Mapping[str, int] = {}) -> Scope | None:

@@ -29,7 +29,7 @@ from accordant.model.claims import supporting_claims
 from accordant.model.system import Model, Ticked
 from accordant.model.term import Symbol
 from accordant.modelcheck.handlers import handlers
-from accordant.modelcheck.instances.enumeration import novelty_scopes
+from accordant.modelcheck.instances.enumeration import capacity_scopes, novelty_scopes
 from accordant.modelcheck.instances.needs import Needs, claim_needs, meets
 from accordant.modelcheck.instances.scope import Scope
 from accordant.modelcheck.novelty.executions import Found, execution, is_certain, with_fewer_steps
@@ -72,6 +72,9 @@ _LESS: Final = 0.72
 
 _LATER: Final = 0.02
 """The work by which an instance begins later than the next smaller one."""
+
+_LARGE, _LARGE_LATER = 0.4, 0.3
+"""The weight of all instances with many opaque values, and the work by which they begin later."""
 
 _FEW_TURNS: Final = 3
 """So many turns look for actions even if no time is left, since the prover would take longer."""
@@ -137,6 +140,12 @@ class NoveltySearch:
             instance.work = _LATER * rank * instance.weight
         for hint in (*self._hints, *needs.values()):
             self._meet(found, hint)
+        large = [
+            s for one in found[:1] for s in capacity_scopes(self.model, one.scope, self._sizes)
+        ]
+        for scope in large:
+            weight = _LARGE / len(large)
+            found.append(Instance(scope, weight, work=_LARGE_LATER * weight))
         return found
 
     def take_hints(self, hints: Iterable[Needs]) -> None:

@@ -126,7 +126,7 @@ class DjangoBuilder:
         """The field sees an expression, as it does in `update(name=F("other"))`."""
         source = field.source
         arguments = _expressions.RawSQL("%s", [term], source), self._compiler, self._connection
-        owners = (kind for kind in type(source).__mro__ if _PLACEHOLDER in vars(kind))
+        owners: Any = (kind for kind in type(source).__mro__ if _PLACEHOLDER in vars(kind))
         if not field.uses_sql or (owner := next(owners, None)) is None:
             return self._expression(term)
         method = getattr(source, _PLACEHOLDER)
