@@ -48,7 +48,7 @@ def _is_open(connection: sqlite3.Connection) -> bool:
 def nothing_stays_open() -> Iterator[None]:
     first = len(_opened)
     yield
-    gc.collect()
+    gc.collect(1)  # the oldest generation takes seconds, and few objects of a test reach it
     deadline = time.monotonic() + PATIENCE
     while left := [origin for connection, origin in _opened[first:] if _is_open(connection)]:
         if time.monotonic() > deadline:
