@@ -180,10 +180,14 @@ class Library:
 
     # --- paths --------------------------------------------------------------------------------
 
-    def replayed(self, last: Any, names: Collection[str] = ()) -> Found:
-        """Return a point in C as one in Python, which checks some claims. Raises `ReplayError`."""
+    def replayed(self, last: Any) -> Found:
+        """Return a point in C as one in Python. Raises `ReplayError`.
+
+        It checks the claim that the point violates, since a step may do nothing else.
+        """
         stepper, (instance, start) = self._stepper, self._starts[last.contents.start[0]]
-        stepper.watch(names)
+        broken = last.contents.broken
+        stepper.watch(() if broken < 0 else ([*self.described.claims][broken],))
         values, point = self._values[instance], stepper.first(start)
         for step in self._steps(last):
             given = tuple(map(values.decode, (v.sort for v in step.move.places), step.values))
@@ -220,7 +224,7 @@ class Library:
 
         fewer = shortest(whole, attempt, self._stepper.tick)
         for point in filter(None, (taken(fewer), last)):
-            if (found := self.replayed(point, (name,))).point.broken != name:
+            if (found := self.replayed(point)).point.broken != name:
                 raise ReplayError(f"only the compiled search finds that a state violates {name}")
             yield found
 
