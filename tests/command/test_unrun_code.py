@@ -133,9 +133,10 @@ def test_a_branch_that_nothing_reaches_is_named():
 
 
 def test_explicit_sizes_pass_and_name_the_size_that_is_needed():
-    code, verdict = claim_of(FORUM, "--size", "User=2")
-    assert code == 0
-    assert "it may need `--size User=5`" in verdict["cautions"][0]
+    for count, words in (5, "that needs"), (15, "it may need"):  # the search reaches only the first
+        code, verdict = claim_of(edited(FORUM, (">= 5", f">= {count}")), "--size", "User=2")
+        assert code == 0
+        assert f"{words} `--size User={count}`" in verdict["cautions"][0]
 
 
 HARMLESS = {

@@ -232,8 +232,10 @@ def test_nothing_keeps_the_callers_connection():
 
 def test_a_database_in_memory():
     for _ in range(2):
-        with Session(filled("sqlite://")) as session:
+        engine = filled("sqlite://")
+        with Session(engine) as session:
             assert store_on(session).move("r", "ann", "bob", 7)
+        engine.dispose()
 
 
 def test_the_mapping_is_checked_again_after_a_migration(url, engine):
