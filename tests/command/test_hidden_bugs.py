@@ -24,19 +24,19 @@ safety good: forall n: Node: not n.bad
 WRONG = PINGS.replace("Ping(true)", "Ping(false)")
 
 SEATS = """protocol Seats
-opaque Guest
-request Book(guest: Guest)
+request Book
 service Db:
     guests: set Guest
     operation taken(): int = size(guests)
     operation add(guest: Guest): guests += guest
-role Desk:
-    async on request Book(guest):
+role Guest:
+    async on request Book:
         let taken = await Db.taken()
-        if taken < 3: await Db.add(guest)
+        if taken < 3: await Db.add(self)
 safety never_oversold: size(Db.guests) <= 3
 invariant helper: size(Db.guests) <= 1
 """
+"""Its bug needs four nodes, which only the failing step suggests."""
 
 
 @pytest.fixture
