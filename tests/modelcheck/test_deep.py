@@ -106,7 +106,6 @@ def test_an_assertion_fails_in_the_last_step(only_in_c) -> None:
     assert assertion in violations(model, found.trace)
 
 
-@pytest.mark.ci
 def test_a_handler_may_run_first_in_a_step_that_only_fails_its_assertion(only_in_c) -> None:
     model = model_of(
         """protocol Check
@@ -119,6 +118,7 @@ role Node single never crashes:
     assert isinstance(confirmed(model, NoveltySearch(model).violation(None, LONG)), Reachable)
 
 
+@pytest.mark.ci
 def test_the_end_of_an_instance_is_no_violation(only_in_c) -> None:
     assert NoveltySearch(lock()[0]).violation("has_more", 1) is None
 
