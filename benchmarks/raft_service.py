@@ -34,7 +34,7 @@ from accordant_runtime.services import places
 from accordant_runtime.services.connection import Caller
 from accordant_runtime.services.declaration import Declaration
 
-from benchmarks.kv.systems import free_ports
+from benchmarks.ports import free_ports
 
 SPEC = """\
 protocol Ledger

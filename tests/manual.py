@@ -5,7 +5,6 @@ from __future__ import annotations
 import os
 import re
 import shlex
-import socket
 import subprocess
 import sys
 import time
@@ -13,6 +12,7 @@ from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
+from benchmarks.ports import free_port
 from tests.processes import started
 
 ROOT = Path(__file__).parents[1]
@@ -78,13 +78,7 @@ def session(text: str) -> list[tuple[str, list[str]]]:
 
 def with_free_ports(text: str) -> str:
     """Replace the loopback ports of an example, which other programs may be using."""
-    with ExitStack() as held:
-
-        def free(_: re.Match[str]) -> str:
-            listener = held.enter_context(socket.create_server(("127.0.0.1", 0)))
-            return f"127.0.0.1:{listener.getsockname()[1]}"
-
-        return re.sub(r"127\.0\.0\.1:\d+", free, text)
+    return re.sub(r"127\.0\.0\.1:\d+", lambda _: f"127.0.0.1:{free_port()}", text)
 
 
 class Background:

@@ -5,7 +5,6 @@ from __future__ import annotations
 import json
 import re
 import shutil
-import socket
 import subprocess
 import sys
 import tomllib
@@ -25,6 +24,7 @@ from accordant_runtime.node_command.main import main
 from accordant_runtime.products.table import PARTIAL, PRODUCTS
 from accordant_runtime.services import places
 
+from benchmarks.ports import free_ports
 from tests.manual import with_free_ports
 from tests.processes import started
 from tests.servers.postgresql import PostgreSQL
@@ -256,8 +256,7 @@ def test_the_command_reports_bad_input(capsys: pytest.CaptureFixture[str], tmp_p
 
 @pytest.mark.slow
 def test_nodes_run_by_the_api_and_by_the_command(environment: Path, tmp_path: Path) -> None:
-    with socket.create_server(("127.0.0.1", 0)) as a, socket.create_server(("127.0.0.1", 0)) as b:
-        peers, clients = a.getsockname()[1], b.getsockname()[1]
+    peers, clients = free_ports(2)
     (tmp_path / "cluster.toml").write_text(
         f'protocol = "Raft"\n[nodes.s1]\nrole = "Server"\n'
         f'address = "127.0.0.1:{peers}"\nclients = "127.0.0.1:{clients}"\n'

@@ -27,8 +27,9 @@ from accordant_runtime import Cluster
 
 from benchmarks.kv.__main__ import run_system, sync_time
 from benchmarks.kv.load import LoadError, fill, first_write
-from benchmarks.kv.systems import ROOT, Accordant, Etcd, PySyncObj, System, free_ports
+from benchmarks.kv.systems import ROOT, Accordant, Etcd, PySyncObj, System
 from benchmarks.kv.wires import Resp
+from benchmarks.ports import free_ports
 
 CALLERS: Final = 50
 _SOONEST: Final = 0.1

@@ -18,6 +18,7 @@ from typing import Any, Protocol
 
 from benchmarks.kv.load import Address, LoadError, MakeWire
 from benchmarks.kv.wires import Grpc, Resp
+from benchmarks.ports import free_ports
 
 ROOT = Path(__file__).parents[2]
 NODES = ("s1", "s2", "s3")
@@ -50,18 +51,6 @@ class System(Protocol):
 
     def stop(self) -> None:
         """Stop all."""
-
-
-def free_ports(count: int) -> list[int]:
-    """Return ports that nobody listens on."""
-    sockets = [socket.socket() for _ in range(count)]
-    try:
-        for one in sockets:
-            one.bind(("127.0.0.1", 0))
-        return [one.getsockname()[1] for one in sockets]
-    finally:
-        for one in sockets:
-            one.close()
 
 
 class _Processes:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import re
-import socket
 import subprocess
 import sys
 from contextlib import ExitStack
@@ -12,6 +11,7 @@ from pathlib import Path
 
 import pytest
 
+from benchmarks.ports import free_port
 from tests.manual import read
 
 PAGE = "docs/operators/members-and-disks.md#changing-the-members"
@@ -32,14 +32,7 @@ def test_a_node_joins_and_replaces_a_founder(tmp_path: Path) -> None:
         stack.callback(node.kill)
         return node
 
-    with ExitStack() as stack:
-
-        def free(_: object) -> str:
-            port = stack.enter_context(socket.socket())
-            port.bind(("127.0.0.1", 0))
-            return f"127.0.0.1:{port.getsockname()[1]}"
-
-        text = re.sub(r"10\.0\.0\.\d:\d+", free, read(PAGE))
+    text = re.sub(r"10\.0\.0\.\d:\d+", lambda _: f"127.0.0.1:{free_port()}", read(PAGE))
     founders, joiner = re.findall(r"```toml\n(.*?)```", text, re.DOTALL)
     (tmp_path / "cluster.toml").write_text(founders)
     for line in ("init certs", "admin certs admin", "node certs s1 s2 s3 s4"):

@@ -24,9 +24,9 @@ from accordant_runtime.host.host import Host
 from accordant_runtime.host.membership.without_cluster import alone
 from accordant_runtime.services.connection import ServiceError
 
+from benchmarks.ports import free_port
 from tests.compiling import compile_text
 from tests.embedding.tallies import PATIENCE, front, tally, until
-from tests.servers.postgresql import _free_port
 
 pytestmark = pytest.mark.ci
 
@@ -161,7 +161,7 @@ def test_the_tasks_of_a_message_and_of_recovery_see_no_request(tmp_path):
     spec = module_of(compile_text(RELAYS).protocol)
     cluster = tmp_path / "cluster.toml"
     cluster.write_text(
-        f'protocol = "Relays"\n[nodes.n]\nrole = "Front"\naddress = "127.0.0.1:{_free_port()}"\n'
+        f'protocol = "Relays"\n[nodes.n]\nrole = "Front"\naddress = "127.0.0.1:{free_port()}"\n'
     )
 
     async def seen_after(*requests):
@@ -218,7 +218,7 @@ class Observer:
 def test_a_replicated_method_sees_no_request(tmp_path):
     async def main():
         TENANT.set("the request that starts the node")
-        cluster = {"n": f"127.0.0.1:{_free_port()}"}
+        cluster = {"n": f"127.0.0.1:{free_port()}"}
         async with replicated.start(Observer, "n", cluster, tmp_path, timeout=PATIENCE) as observer:
             for method in observer.look, observer.peek:
                 assert await asyncio.gather(method(), method()) == [None, None]
@@ -229,7 +229,7 @@ def test_a_replicated_method_sees_no_request(tmp_path):
 def test_a_replicated_method_rounds_as_the_program_has_chosen(tmp_path):
     async def main():
         decimal.setcontext(decimal.Context(rounding=decimal.ROUND_HALF_UP))
-        cluster = {"n": f"127.0.0.1:{_free_port()}"}
+        cluster = {"n": f"127.0.0.1:{free_port()}"}
         async with replicated.start(Observer, "n", cluster, tmp_path, timeout=PATIENCE) as observer:
             decimal.getcontext().rounding = decimal.ROUND_DOWN  # as a later request may
             assert await observer.round(decimal.Decimal("2.5")) == 3
@@ -242,7 +242,7 @@ def test_on_loss_sees_the_context_that_has_acquired_the_lock(tmp_path):
 
     async def main():
         TENANT.set("starts the node")
-        cluster = {"n": f"127.0.0.1:{_free_port()}"}
+        cluster = {"n": f"127.0.0.1:{free_port()}"}
         async with replicated.start(Observer, "n", cluster, tmp_path, timeout=PATIENCE) as observer:
             lock = replicated.Lock(observer, "l", on_loss=lambda: seen.append(TENANT.get()))
             TENANT.set("acquires")

@@ -15,10 +15,10 @@ from accordant_runtime.payloads import pack
 from accordant_runtime.services.connection import Unknown
 from accordant_runtime.wire.calls import Unavailable
 
+from benchmarks.ports import free_port
 from tests.compiling import compile_text
 from tests.embedding.tallies import PATIENCE, until
 from tests.embedding.test_equal_keys import earlier_release
-from tests.servers.postgresql import _free_port
 
 pytestmark = pytest.mark.ci
 
@@ -38,7 +38,7 @@ def new_node(spec, tmp_path):
     cluster.write_text(
         'protocol = "OldRows"\n'
         + "".join(
-            f'[nodes.{role.lower()}]\nrole = "{role}"\naddress = "127.0.0.1:{_free_port()}"\n'
+            f'[nodes.{role.lower()}]\nrole = "{role}"\naddress = "127.0.0.1:{free_port()}"\n'
             for role in ("Front", "Relay")
         )
     )

@@ -17,9 +17,9 @@ from accordant_runtime import (
     start,
 )
 
+from benchmarks.ports import free_port
 from tests.compiling import compile_text
 from tests.embedding.tallies import PATIENCE, Store, front, tally, until
-from tests.servers.postgresql import _free_port
 
 
 def queued(node, request, timeout=PATIENCE, **options):
@@ -144,7 +144,7 @@ def test_a_client_can_queue(tmp_path):
     module = tally()
     cluster = tmp_path / "cluster.toml"
     nodes = (
-        f'[nodes.{role}]\nrole = "{role}"\naddress = "127.0.0.1:{_free_port()}"\n'
+        f'[nodes.{role}]\nrole = "{role}"\naddress = "127.0.0.1:{free_port()}"\n'
         for role in ("Front", "Sweeper", "Keeper")
     )
     cluster.write_text('protocol = "Tally"\n' + "".join(nodes))

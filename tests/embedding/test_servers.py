@@ -19,6 +19,7 @@ import psutil
 import pytest
 from accordant_runtime import AccordantError, replicated, start
 
+from benchmarks.ports import free_port
 from generated import job_queue as jobs
 from tests.embedding.shops import cluster_file
 from tests.embedding.tallies import Store, front
@@ -278,8 +279,7 @@ class Counter:
         self.n += 1
         return self.n
 
-with socket.create_server(("127.0.0.1", 0)) as free:
-    nodes = {"r1": "127.0.0.1:%d" % free.getsockname()[1]}
+nodes = {"r1": f"127.0.0.1:{sys.argv[1]}"}
 with replicated.start(Counter, "r1", nodes, "r1") as counter:
     assert sorted(call.get() for call in [gevent.spawn(counter.add) for _ in "abc"]) == [1, 2, 3]
 
@@ -293,7 +293,7 @@ time.sleep(120)
 def test_adapters_clients_and_replicas_among_greenlets(tmp_path):
     cluster_file(tmp_path)
     (tmp_path / "app.py").write_text(PATCH + GREENLETS)
-    with running([sys.executable, "app.py"], tmp_path) as program:
+    with running([sys.executable, "app.py", str(free_port())], tmp_path) as program:
         assert program.wait(300) == -signal.SIGTERM
     log = (tmp_path / "log").read_text()
     assert '"event": "stopped"' in log.partition("done\n")[2]

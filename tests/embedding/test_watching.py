@@ -15,9 +15,9 @@ import pytest
 from accordant_runtime import Unavailable
 from accordant_runtime.host.calls import service_calls
 
+from benchmarks.ports import free_port
 from tests.compiling import ROOT
 from tests.embedding.tallies import PATIENCE, Store, front, line_of, logged, tally, until
-from tests.servers.postgresql import _free_port
 
 
 @pytest.mark.parametrize("show_keys", [False, True])
@@ -176,7 +176,7 @@ def test_sigterm_in_a_program_without_a_handler(kind):
 @pytest.mark.ci
 def test_the_command_has_a_health_check_and_lets_tasks_end(tmp_path):
     (tmp_path / "table.py").write_text(ADAPTER)
-    port = _free_port()
+    port = free_port()
     command = [sys.executable, "-m", "accordant", "node", "job_queue", "--role", "Front"]
     command += ["--service", "Database=python:table:Table", "--submissions", "sqlite:///app.db"]
     command += ["--metrics", f"127.0.0.1:{port}", "--stop-timeout", "60", "--call-timeout", "60"]

@@ -15,7 +15,8 @@ from pathlib import Path
 
 import pytest
 
-from benchmarks.kv.systems import ROOT, free_ports
+from benchmarks.kv.systems import ROOT
+from benchmarks.ports import free_ports
 from examples.jobs.payments import HttpPayments
 from examples.jobs.stand_in import payment_server
 from generated import job_queue

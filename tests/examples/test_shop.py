@@ -18,13 +18,14 @@ from itertools import count
 import psycopg
 import pytest
 
+from benchmarks.ports import free_port
 from examples.shop import checkout
 from examples.shop.payments import LIMIT, Payments
 from tests.command.running import run
 from tests.manual import ROOT, read
 from tests.processes import children
 from tests.servers import postgresql
-from tests.servers.postgresql import _free_port, wait_until
+from tests.servers.postgresql import wait_until
 
 EXAMPLE = ROOT / "examples" / "shop"
 
@@ -81,7 +82,7 @@ def test_the_adapter_behaves_as_declared(accordant_adapter, tmp_path):
 def test_the_documented_command(tmp_path):
     command = "flask --app examples.shop.app run --port 8001"
     assert command in read("docs/backend/web-applications.md")
-    port = _free_port()
+    port = free_port()
     with serving(shlex.split(command.replace("8001", str(port))), port, tmp_path) as server:
         assert ask(port, "PUT", "/orders/17?item=tea&cents=450")[0] == 201
         assert ask(port, "PUT", "/orders/17?item=tea&cents=450")[0] == 200
@@ -99,7 +100,7 @@ def test_the_documented_command(tmp_path):
 @pytest.mark.parametrize("preload", [False, True], ids=["forked first", "preloaded"])
 def test_gunicorn_with_rollbacks_kills_and_a_restart(preload, tmp_path):
     url = postgresql.shared().database()
-    port = _free_port()
+    port = free_port()
     arguments = ["gunicorn", "examples.shop.app:app", "--workers", "4", "--threads", "4"]
     arguments += ["--bind", f"127.0.0.1:{port}", "--timeout", "120"]
     if preload:

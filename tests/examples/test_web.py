@@ -16,7 +16,8 @@ from typing import Any
 
 import pytest
 
-from benchmarks.kv.systems import ROOT, free_ports
+from benchmarks.kv.systems import ROOT
+from benchmarks.ports import free_ports
 
 
 def until(find: Callable[[], Any]) -> Any:

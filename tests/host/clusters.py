@@ -20,11 +20,13 @@ from accordant_runtime.random_values import Pool, drawer
 from accordant_runtime.shared import encode_shared
 from accordant_runtime.types import Types
 
+from benchmarks.ports import free_port
+
 
 def bound() -> socket.socket:
     """Return a socket that is bound to a free port."""
     listener = socket.socket()
-    listener.bind(("127.0.0.1", 0))
+    listener.bind(("127.0.0.1", free_port()))
     return listener
 
 

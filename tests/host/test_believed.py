@@ -14,7 +14,8 @@ from accordant_runtime.host.membership.identity import describe
 from accordant_runtime.host.security.certificates import make_authority, make_node
 from accordant_runtime.storage.store import Identity, SqliteStore
 
-from tests.host.clusters import bound, configure
+from benchmarks.ports import free_ports
+from tests.host.clusters import configure
 from tests.host.modules import GENERATED, generated
 from tests.host.nodes import Process, connected, nodes
 from tests.runtime.building import module_of, module_path
@@ -97,10 +98,7 @@ def test_two_that_differ_in_constants_of_which_something_is_assumed_do_not_talk(
     tmp_path: Path,
 ) -> None:
     """Each file has a ring; of both together a node may send round what is not its own."""
-    sockets = [bound(), bound()]
-    addresses = [Address("127.0.0.1", socket.getsockname()[1]) for socket in sockets]
-    for socket in sockets:
-        socket.close()
+    addresses = [Address("127.0.0.1", port) for port in free_ports(2)]
 
     def ring(first: int, second: int) -> ClusterConfig:
         constants = (

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from benchmarks.kv.systems import free_ports
+from benchmarks.ports import free_ports
 
 PROGRAM = """
 import signal, sys

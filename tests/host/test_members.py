@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import shutil
-import socket
 from collections.abc import Awaitable, Callable
 from pathlib import Path
 from typing import Any
@@ -22,6 +21,7 @@ from accordant_runtime.storage.directory import StorageError
 from accordant_runtime.storage.disk_ids import DiskIds, successor, write_notes
 from accordant_runtime.wire.calls import AccessDenied
 
+from benchmarks.ports import free_port
 from tests.runtime.building import module_of
 
 SHOPS = """protocol Shops
@@ -55,9 +55,7 @@ class Site:
         text = f'protocol = "{self.module.PROTOCOL}"\nrequire_init = false\n{self.tls}'
         for name in names.split():
             if name not in self.ports:
-                with socket.socket() as free:
-                    free.bind(("127.0.0.1", 0))
-                    self.ports[name] = free.getsockname()[1]
+                self.ports[name] = free_port()
             text += f'[nodes.{name}]\nrole = "{ROLES[name[0]]}"\n'
             text += f'address = "127.0.0.1:{self.ports[name]}"\n'
         path = self.directory / f"{owner}.toml"

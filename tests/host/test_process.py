@@ -25,7 +25,7 @@ from accordant_runtime.host.config import (
 from accordant_runtime.host.membership.identity import describe
 from accordant_runtime.storage.store import Identity, SqliteStore
 
-from tests.host.clusters import bound
+from benchmarks.ports import free_ports
 from tests.host.modules import GENERATED, generated
 from tests.host.traces import read, replay
 from tests.processes import started
@@ -36,10 +36,7 @@ MODULE = GENERATED / "shard_transfer.py"
 
 
 def cluster_file(directory: Path, *, metrics: bool = False) -> Path:
-    sockets = [bound(), bound()]
-    ports = [socket.getsockname()[1] for socket in sockets]
-    for socket in sockets:
-        socket.close()
+    ports = free_ports(2)
     node = NodeConfig(
         "n1",
         "Node",

@@ -15,7 +15,7 @@ from accordant_runtime.replicated.proxy import Runner
 from accordant_runtime.replicated.user_objects import object_service
 from accordant_runtime.storage.directory import StorageError
 
-from benchmarks.kv.systems import free_ports
+from benchmarks.ports import free_ports
 
 DIVERGING = "uuid.uuid4", "random.getrandbits"
 """With these, tests make replicas diverge."""

@@ -23,6 +23,7 @@ from pathlib import Path
 
 import psycopg
 
+from benchmarks.ports import free_port
 from tests.processes import children
 
 USER, PASSWORD = "accordant", "pw-7f3a9c-secret"
@@ -43,11 +44,6 @@ def _write(path, text):
     """Write a file for the owner of its directory."""
     path.write_text(text)
     os.chown(path, path.parent.stat().st_uid, -1)
-
-
-def _free_port():
-    with socket.create_server(("127.0.0.1", 0)) as free:
-        return free.getsockname()[1]
 
 
 def wait_until(condition):
@@ -78,7 +74,7 @@ class PostgreSQL:
             command = f"pg_basebackup -D data -d {primary.url()} -R -c fast --no-sync"
         done = subprocess.run(command.split(), capture_output=True, text=True, **self._options)
         assert done.returncode == 0, done.stderr
-        self.port = _free_port()
+        self.port = free_port()
         self.start()
 
     def sql(self, text):
@@ -200,7 +196,7 @@ class PgBouncer:
     def __init__(self, server, **settings):
         if shutil.which("pgbouncer") is None:
             raise RuntimeError("pgbouncer is not on PATH; see .ci/programs")
-        self.server, self.port = server, _free_port()
+        self.server, self.port = server, free_port()
         self.directory, self._options = _private_directory("pgbouncer-")
         settings = {
             "listen_addr": "127.0.0.1",

@@ -21,6 +21,7 @@ import pytest
 import redis
 from accordant_common.processes import python
 
+from benchmarks.ports import free_port
 from examples.jobs.stand_in import payment_server
 from generated import job_queue
 from tests.command.running import hear_interrupts, run
@@ -134,7 +135,7 @@ def test_a_default_relay_that_the_adapter_cannot_use_is_left_out(stock, monkeypa
 
 @pytest.fixture
 def redis_port(tmp_path, monkeypatch):
-    port = postgresql._free_port()
+    port = free_port()
     options = "--bind", "127.0.0.1", "--port", str(port), "--save", "", "--dir", str(tmp_path)
 
     def listens():

@@ -34,7 +34,7 @@ from accordant_runtime.services.declaration import Declaration
 from accordant_runtime.services.identity import admit
 from msgspec import structs, to_builtins
 
-from benchmarks.kv.systems import free_ports
+from benchmarks.ports import free_ports
 from tests.command.running import run
 from tests.compiling import ROOT
 from tests.features.live_upgrades.versions import build
