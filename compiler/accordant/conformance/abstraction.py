@@ -625,6 +625,7 @@ class Abstraction:
                 parameters=values,
                 owners=owners,
                 constants=constants | {symbol: {} for symbol in keyed},
+                counting=True,
             )
         except ValueError as error:
             raise CheckingError(str(error)) from None

@@ -90,6 +90,11 @@ class QuorumLayout(Placed, frozen=True):
         return (self.member,) if self.base is None else (self.member, self.base)
 
     @property
+    def is_fixed(self) -> bool:
+        """Whether the threshold is the same in every instance."""
+        return all(quantity.kind == "size" for quantity in quantities(self.threshold))
+
+    @property
     def name(self) -> str:
         """The name of the declaration."""
         return self.sort.name if self.base is None else self.base.declared

@@ -29,8 +29,11 @@ from accordant.model.system import Model
 from accordant.model.term import BOOL, Sort, Symbol
 from accordant.native.layout import SPREAD
 
-_ELEMENTS = 255
-"""The most elements of all symmetric sorts together: symmetry.h numbers them with a byte."""
+_ELEMENTS = 64
+"""The most elements of all symmetric sorts together.
+
+symmetry.h divides by a number of permutations. With more, that can be a multiple of 2^64.
+"""
 
 Renaming = Mapping[Sort, Callable[[Value], Value]]
 

@@ -159,6 +159,7 @@ def _small_structure(search: Term, tables: Tables, parameters: Mapping[str, int]
         replace(model, sorts=sorts, quorums=quorums, symbols=()),
         {**carriers, **tables.values.nodes, INT: (0,)},
         parameters=parameters,
+        counting=True,
     )
 
 

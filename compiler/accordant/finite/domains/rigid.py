@@ -81,6 +81,7 @@ def rigid_structure(
     parameters: Mapping[str, int] | None = None,
     owners: Mapping[Sort, Mapping[Value, Value]] | None = None,
     constants: Mapping[Symbol, Mapping[Row, Value] | Collection[Row]] | None = None,
+    counting: bool = False,
 ) -> Structure:
     """Return the structure of the rigid symbols alone.
 
@@ -92,10 +93,11 @@ def rigid_structure(
     belong to the owner role's nodes in turn, zero to the first. `constants` gives the rigid symbols
     that the sorts do not: rows of a relation, values of a function. No node is faulty unless it
     says so. The carrier of the integers is `integer_range` unless it is given. Those of lists and
-    maps are made by `with_ranges`.
+    maps are made by `with_ranges`. `counting`: the structure is only for the fast evaluator, which
+    counts, so the quorums of many values need no sets. Any other evaluator would then be wrong.
     Raises `ValueError` where a carrier is missing or empty, or a constant missing.
     """
-    full = _carriers(model, carriers, parameters or {})
+    full = _carriers(model, carriers, parameters or {}, counting)
     relations: dict[Symbol, AbstractSet[Row]] = {}
     functions: dict[Symbol, Mapping[Row, Value]] = {}
     for declaration in model.sorts:
@@ -167,6 +169,7 @@ def _carriers(
     model: Model,
     given: Mapping[Sort, Sequence[Value]],
     parameters: Mapping[str, int],
+    counting: bool,
 ) -> dict[Sort, tuple[Value, ...]]:
     quorums = {quorum.sort: quorum for quorum in model.quorums}
     totals = _totals(model, given)
@@ -184,7 +187,7 @@ def _carriers(
             case QuorumSort():
                 quorum = quorums[sort]
                 among = model.enums.get(quorum.of) or given[quorum.of]
-                if quorum.met is None or len(among) <= _FEW:
+                if not counting or quorum.met is None or len(among) <= _FEW:
                     carriers[sort] = tuple(quorum_sets(quorum, among, totals, parameters))
                 elif quorum in listed(model):
                     raise ValueError(f"{quorum.of} has too many values to list each {sort} of them")

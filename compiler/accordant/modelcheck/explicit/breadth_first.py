@@ -10,7 +10,7 @@ from abc import ABC, abstractmethod
 from collections.abc import Collection, Hashable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
 from functools import cached_property
-from math import prod
+from math import factorial, prod
 from pathlib import Path
 from typing import IO, TypeAlias
 
@@ -214,13 +214,15 @@ class NativeVisit(Visit):
             priority=self._priority if zones is None else True,
             zones=zones,
         )
+        self._can_count = prod(factorial(len(start.carriers[sort])) for sort in sorts) < 2**64
         self._limits = limits or Limits()
         self.engine = Engine(self.program, replace(self._limits, unoptimized=unoptimized))
 
     @property
     def progress(self) -> Progress:
-        """How far it is."""
-        return self.engine.progress
+        """How far it is. If the engine cannot count the permutations, each state counts once."""
+        progress = self.engine.progress
+        return progress if self._can_count else replace(progress, all_states=progress.states)
 
     def handlers_run(self) -> frozenset[str]:
         """See `Visit`."""

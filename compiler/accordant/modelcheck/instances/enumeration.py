@@ -14,8 +14,9 @@ from typing import Final, TypeAlias
 
 from accordant.finite.domains.integers import counter_literals, integer_range
 from accordant.finite.domains.links import burst
+from accordant.finite.domains.quorums import quorum_number
 from accordant.model.sorts import OpaqueSort, RoleSort
-from accordant.model.system import Linearizability, Model
+from accordant.model.system import Linearizability, Model, QuorumLayout
 from accordant.modelcheck.instances.needs import Needs, claim_needs
 from accordant.modelcheck.instances.needs import meets as meets_needs
 from accordant.modelcheck.instances.scope import (
@@ -62,6 +63,9 @@ LIVENESS_CAPACITY: Final = 2
 _CAPACITIES: Final = range(3, 13)
 """The usual instances can exceed a smaller capacity, and random walks rarely fill a larger one."""
 
+_MOST_VALUES, _MOST_SETS = 16, 1024
+"""A type that a quorum counts is not enlarged beyond these: each of its quorums is listed."""
+
 _LARGER: Final = range(4, 8)
 """Numbers of nodes that are tried if fewer allow no instance, or none with one of the `faults`."""
 
@@ -79,8 +83,17 @@ def _named(model: Model, sizes: Sizes, given: Mapping[str, int]) -> _Named:
     return tuple(sizes.by_name(model, given).items())
 
 
-def _enlarged(sizes: _Named, needs: Needs) -> _Named:
-    return tuple((name, max(size, needs.get(name, size))) for name, size in sizes)
+def _enlarged(model: Model, sizes: _Named, needs: Needs) -> _Named:
+    """Return sizes that meet the `needs`, except those that give too many quorums of values."""
+    counted = (q for q in model.quorums if q.met is not None and q.of.name in needs)
+    beyond = {q.of.name for q in counted if not _can_list(q, needs[q.of.name])}
+    return tuple((name, n if name in beyond else max(n, needs.get(name, n))) for name, n in sizes)
+
+
+def _can_list(quorum: QuorumLayout, size: int) -> bool:
+    """Whether a search can afford the sets of a quorum of so many values."""
+    sets = quorum_number(quorum, {quorum.of.name: size}, {}) if quorum.is_fixed else 2**size
+    return size <= _MOST_VALUES and sets <= _MOST_SETS
 
 
 # --- safety ------------------------------------------------------------------------------------
@@ -114,7 +127,7 @@ def search_scopes(model: Model, needs: Iterable[Needs] = ()) -> Iterator[tuple[i
     usual = planned.copy()
     for need in needs:
         if not any(meets_needs(Scope(own), need) for _, own in planned):
-            planned += [(rank, _enlarged(own, need)) for rank, own in usual]
+            planned += [(rank, _enlarged(model, own, need)) for rank, own in usual]
     for rank, own in sorted(planned, key=lambda plan: plan[0]):
         for scope in with_parameters(model, own):
             yield rank, scope
@@ -143,7 +156,7 @@ def novelty_scopes(
     for (voting, others, values), least in sized:
         fixed = {name: voting for name in voters if not is_single(model, name)} | {**given}
         sizes = Sizes(others, values, 6, 3, link=max(2, burst(model)), fresh=8, call=2)
-        named = _enlarged(_named(model, sizes, fixed), least)
+        named = _enlarged(model, _named(model, sizes, fixed), least)
         found |= dict.fromkeys(with_parameters(model, named, given=given))
     yield from found
 
@@ -161,7 +174,7 @@ def capacity_scopes(model: Model, scope: Scope, given: Container[str] = ()) -> I
     free, drawn = [sort for sort in sorts if sort.name not in given], drawn_sorts(model)
     for keys in [[sort] for sort in free if sort not in drawn] or [[]]:
         needs = {sort.name: max(limits) + 2 for sort in free if sort in drawn or sort in keys}
-        if (sizes := _enlarged(scope.sizes, needs)) != scope.sizes:
+        if (sizes := _enlarged(model, scope.sizes, needs)) != scope.sizes:
             yield Scope(sizes, scope.parameters, scope.free_quorums)
 
 
@@ -174,7 +187,7 @@ def run_scope(model: Model, needs: Sequence[Needs], given: Mapping[str, int] = {
     most = {name: max(need.get(name, 1) for need in needs) for need in needs for name in need}
     fixed = {name: 3 for name in voters if not is_single(model, name)} | {**given}
     sizes = Sizes(2, 1 if model.tasks else 2, 6, 3, link=max(2, burst(model)), fresh=8, call=2)
-    named = _enlarged(_named(model, sizes, fixed), {n: most[n] for n in most.keys() - given})
+    named = _enlarged(model, _named(model, sizes, fixed), {n: most[n] for n in most.keys() - given})
     return next(with_parameters(model, named, given=given), None)
 
 
@@ -242,12 +255,12 @@ def growing_scopes(
     for kind, low, high in zip(Sizes._fields, LEAST, GREATEST, strict=True):
         # Numbers that `needs` makes alike count as one, or else their kind would grow late.
         grown = {n: LEAST._replace(**{kind: n}) for n in range(low, high + 1)}
-        named = {n: _enlarged(_named(model, one, given), needs) for n, one in grown.items()}
+        named = {n: _enlarged(model, _named(model, one, given), needs) for n, one in grown.items()}
         ranges.append(range(max(n for n in named if named[n] == named[low]), high + 1))
     tried = set[_Named]()
     # There can be 100,000, so name them lazily.
     for numbers in sorted(product(*ranges), key=lambda row: sum(map(mul, row, _LATENESS))):
-        chosen = _enlarged(_named(model, Sizes(*numbers), given), needs)
+        chosen = _enlarged(model, _named(model, Sizes(*numbers), given), needs)
         if chosen not in tried:  # scopes of different sizes are different
             tried.add(chosen)
             yield from varied(model, chosen, given)
@@ -286,7 +299,7 @@ def uneven_scopes(model: Model, needs: Needs, free_quorums: bool) -> Iterator[Sc
     grown = (c for n in range(3 * len(free)) for c in combinations_with_replacement(free, n))
     plans += ({name: 1 + some.count(name) for name in free} for some in islice(grown, _UNEVEN))
     named = (tuple((name, min(4, plan.get(name, 1))) for name in names) for plan in plans)
-    for sizes in dict.fromkeys(_enlarged(one, needs) for one in named):
+    for sizes in dict.fromkeys(_enlarged(model, one, needs) for one in named):
         yield from with_parameters(model, sizes, free_quorums)
 
 

@@ -15,6 +15,7 @@ from typing import TypeAlias
 
 from accordant.deadline import OutOfTime, allowance
 from accordant.finite.domains.integers import has_computed_values
+from accordant.finite.domains.quorums import evaluate_condition
 from accordant.model.sorts import OpaqueSort, OrderedSort, RoleSort, SetSort
 from accordant.model.system import Model
 from accordant.model.term import (
@@ -44,6 +45,12 @@ Needs: TypeAlias = Mapping[str, int]
 _LARGEST = 6
 """A formula that holds for every size up to this one is taken to need nothing."""
 
+_LARGEST_QUORUM = 1_000
+"""A quorum that cannot be formed with so many values is taken to need nothing."""
+
+_Thresholds: TypeAlias = tuple[tuple[Sort, int], ...]
+"""Sorts of quorums, each with the size of its smallest set."""
+
 _WORK = 20_000
 """Subformulas that are evaluated for one size, after which the rest are unknown."""
 
@@ -62,9 +69,9 @@ def claim_needs(model: Model, only: Collection[str] | None = None) -> dict[str, 
         for assertion in action.assertions:
             formula = forall(action.parameters, implication(action.guard, assertion.formula))
             formulas.setdefault(assertion.name, []).append(formula)
-    sorts = _growing(model)
+    sorts = {sort: tuple(_thresholds(model, sort)) for sort in _growing(model)}
     return {
-        name: {s.name: n for s in sorts if (n := min(_least(f, s) for f in own)) > 1}
+        name: {s.name: n for s in sorts if (n := min(_least(f, s, sorts[s]) for f in own)) > 1}
         for name, own in formulas.items()
         if only is None or name in only
     }
@@ -125,10 +132,22 @@ def _growing(model: Model) -> list[Sort]:
     return [d.sort for d in declared if d.sort not in model.singles and d.sort != model.positions]
 
 
+def _thresholds(model: Model, sort: Sort) -> Iterator[tuple[Sort, int]]:
+    """Yield each quorum of these values that has a fixed threshold, with its least size."""
+    for quorum in model.quorums:
+        if quorum.of == sort and quorum.met is not None and quorum.is_fixed:
+            sizes = range(_LARGEST_QUORUM + 1)
+            met = (n for n in sizes if evaluate_condition(quorum.threshold, n, {}, {}))
+            yield quorum.sort, next(met, 0)
+
+
 @lru_cache(maxsize=4096)
-def _least(formula: Term, sort: Sort) -> int:
-    sizes = range(1, _LARGEST + 1)
-    return next((n for n in sizes if not _Abstraction(sort, n).truth(formula, {})), 1)
+def _least(formula: Term, sort: Sort, thresholds: _Thresholds) -> int:
+    for size in sorted({*range(1, _LARGEST + 1), *(n for _, n in thresholds if n)}):
+        empty = {quorum for quorum, least in thresholds if size < least}
+        if not _Abstraction(sort, size, empty).truth(formula, {}):
+            return size
+    return 1
 
 
 class _Abstraction:
@@ -136,10 +155,11 @@ class _Abstraction:
 
     Its elements are the numbers from zero, in their order. Nothing is known about other sorts or
     about any symbol but that order, so true means true in every state of every such instance.
+    The `empty` sorts are those of the quorums that so few elements cannot form.
     """
 
-    def __init__(self, sort: Sort, size: int) -> None:
-        self._sort, self._size, self._work = sort, size, _WORK
+    def __init__(self, sort: Sort, size: int, empty: Collection[Sort]) -> None:
+        self._sort, self._size, self._empty, self._work = sort, size, empty, _WORK
 
     def truth(self, term: Term, values: Mapping[Var, Hashable]) -> bool | None:
         self._work -= 1
@@ -168,6 +188,8 @@ class _Abstraction:
                 return a < b if type(a) is int and type(b) is int else False if a == b else None
             case Quantified("exists", variables, body):
                 return _not(self.truth(Quantified("forall", variables, Not(body)), values))
+            case Quantified(_, variables, _) if any(v.sort in self._empty for v in variables):
+                return True
             case Quantified(_, variables, body):
                 found = _all(self.truth(body, row) for row in self._rows(variables, values))
                 # Another sort may be empty, as one of quorums can be.

@@ -1,0 +1,72 @@
+"""Instances with more opaque values than usual, which quorums of values and capacities need."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import accordant
+import pytest
+from accordant.modelcheck.instances.enumeration import capacity_scopes, novelty_scopes
+
+from tests.command.running import run
+from tests.compiling import model_of
+
+JURY = """protocol Jury
+opaque Juror
+quorum Enough of Juror: size >= {}
+request Vote(juror: Juror)
+role Court single never crashes:
+    ayes: set Juror
+    on request Vote(juror): ayes += juror
+safety open: forall c: Court, q: Enough: exists j: Juror: j in q and j not in c.ayes
+"""
+
+
+@pytest.fixture(autouse=True)
+def in_folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.chdir(tmp_path)
+
+
+def spec(text: str) -> Path:
+    Path("spec.accord").write_text(text)
+    return Path("spec.accord")
+
+
+@pytest.mark.parametrize("threshold", [5, 11])
+def test_explore_takes_enough_values_to_form_a_quorum(threshold: int) -> None:
+    result = run("explore", spec(JURY.format(threshold)), "--jobs", "1")
+    assert result.code == 1
+    assert f"{threshold} Juror" in result.out
+
+
+def test_verify_takes_enough_values_to_form_a_quorum() -> None:
+    result = accordant.verify(spec(JURY.format(11)), jobs=1, cache=False)
+    assert result.claim("open").status == "refuted"
+
+
+def test_explore_does_not_pass_where_no_quorum_can_be_formed() -> None:
+    result = run("explore", spec(JURY.format(100)), "--jobs", "1")
+    assert result.code == 3
+    assert "--size Juror=100" in result.out
+
+
+def test_a_capacity_does_not_give_more_quorums_than_a_search_can_list() -> None:
+    def sizes(capacity: int) -> list[int]:
+        model = model_of(f"{JURY.format(5)}safety few: size(Court.ayes) <= {capacity}\n")
+        return [one.size("Juror") for one in capacity_scopes(model, next(novelty_scopes(model)))]
+
+    assert sizes(8) == [10]
+    assert sizes(9) == []
+
+
+@pytest.mark.parametrize(("size", "states"), [(20, "1,048,576 states (21 up"), (40, "41 states w")])
+def test_permutations_are_counted_only_while_their_number_fits(size: int, states: str) -> None:
+    text = JURY.replace("quorum Enough of Juror: size >= {}\n", "").partition("safety")[0]
+    text += "safety s: forall j: Juror: j in Court.ayes implies Court.ayes != {}\n"
+    result = run("explore", spec(text), "--size", f"Juror={size}", "--jobs", "1")
+    assert f"all {states}" in result.out
+
+
+def test_a_hundred_values_do_not_crash_the_symmetry_reduction() -> None:
+    text = JURY.format(100).partition("safety")[0] + "safety few: size(Court.ayes) < 3\n"
+    assert run("explore", spec(text), "--size", "Juror=100", "--jobs", "1").code == 1
