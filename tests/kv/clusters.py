@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import socket
 import threading
 from collections.abc import Callable, Coroutine
 from pathlib import Path
@@ -16,8 +17,8 @@ from accordant_runtime.host.monitoring.logger import node_logger
 from accordant_runtime.kv.options import Options
 from accordant_runtime.kv.service import KeyValue
 
+from benchmarks.ports import free_port
 from generated import raft
-from tests.host.clusters import bound
 
 NODES = ("s1", "s2", "s3")
 MODULE = cast(Module, raft)
@@ -36,7 +37,7 @@ class Nodes:
         self.services: dict[str, KeyValue] = {}
         self._loop = asyncio.new_event_loop()
         self._thread = threading.Thread(target=self._loop.run_forever, daemon=True)
-        self._sockets = {id: bound() for id in NODES}
+        self._sockets = {id: _bound() for id in NODES}
         configs = {
             id: NodeConfig(
                 id,
@@ -146,3 +147,10 @@ async def _settle() -> None:
     """Let what has been closed be closed."""
     for _ in range(3):
         await asyncio.sleep(0)
+
+
+def _bound() -> socket.socket:
+    listener = socket.socket()
+    listener.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+    listener.bind(("127.0.0.1", free_port()))
+    return listener
