@@ -2,6 +2,7 @@
 
 import asyncio
 import json
+import re
 import shlex
 import shutil
 import sys
@@ -37,7 +38,8 @@ def store(capsys):
         result = sharded_store.main(shlex.split(line))
         printed = capsys.readouterr()
         assert result == code, printed
-        return (printed.out + printed.err).strip()
+        # A slow machine also shows the progress of a move.
+        return (printed.out + re.sub(r"(?m)^moving slots: .*\n", "", printed.err)).strip()
 
     return command
 
