@@ -171,14 +171,14 @@ class Aside:
         """Ask, and take the answers as they come, until the process ends."""
         assert self._process.stdin is not None
         assert self._process.stdout is not None
-        with self._process.stdin as source, self._process.stdout as answers:
-            try:
+        try:  # closing the pipe fails too, if a part of the question is still in its buffer
+            with self._process.stdin as source, self._process.stdout as answers:
                 pickle.dump(question, source)
                 source.flush()
                 while True:
                     self._take(pickle.load(answers))
-            except (EOFError, OSError, ValueError, pickle.UnpicklingError):
-                return  # it has ended, or was ended
+        except (EOFError, OSError, ValueError, pickle.UnpicklingError):
+            return  # it has ended, or was ended
 
     @property
     def has_ended(self) -> bool:

@@ -235,9 +235,10 @@ def _interpreter(stack: ExitStack, class_: Any, seed: int) -> Callable[..., list
     environment = {**os.environ, "PYTHONHASHSEED": str(seed)}
     pipe = subprocess.PIPE
     process: Any = subprocess.Popen(python(__name__), stdin=pipe, stdout=pipe, env=environment)
-    stack.enter_context(process).stdin.write(pickle.dumps(setup))
-    stack.callback(process.kill)
-    process.stdin.flush()
+    stack.callback(_end, process)
+    with suppress(BrokenPipeError):  # the first call reports that it has ended
+        process.stdin.write(pickle.dumps(setup))
+        process.stdin.flush()
 
     def run(*arguments: object) -> list[_Step]:
         answer: list[_Step] | str = "it has ended"
@@ -250,6 +251,11 @@ def _interpreter(stack: ExitStack, class_: Any, seed: int) -> Callable[..., list
         return answer
 
     return run
+
+
+def _end(process: subprocess.Popen[bytes]) -> None:
+    with suppress(BrokenPipeError), process:  # a request may still be in the pipe's buffer
+        process.kill()
 
 
 def main() -> None:
