@@ -21,6 +21,22 @@ role Court single never crashes:
 safety open: forall c: Court, q: Enough: exists j: Juror: j in q and j not in c.ayes
 """
 
+PETITION = """protocol Petition
+opaque Signer
+{}
+request Sign(who: Signer)
+request Withdraw(who: Signer)
+role Clerk single:
+    signed: set Signer
+    filed: bool
+    on request Sign(who):
+        signed += who
+        if signed includes Valid: filed := true
+    on request Withdraw(who): signed -= who
+safety backed:
+    forall c: Clerk: c.filed implies exists q: Valid: forall s: Signer: s in q implies s in c.signed
+"""
+
 
 @pytest.fixture(autouse=True)
 def in_folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -70,3 +86,35 @@ def test_permutations_are_counted_only_while_their_number_fits(size: int, states
 def test_a_hundred_values_do_not_crash_the_symmetry_reduction() -> None:
     text = JURY.format(100).partition("safety")[0] + "safety few: size(Court.ayes) < 3\n"
     assert run("explore", spec(text), "--size", "Juror=100", "--jobs", "1").code == 1
+
+
+@pytest.mark.parametrize(
+    "quorum",
+    [
+        "quorum Valid of Signer: size >= 12",
+        "parameter k: k >= 6\nquorum Valid of Signer: size >= k",
+        "role Peer:\n    idle: bool\nquorum Valid of Signer: size > total Peer + 3",
+    ],
+    ids=["number", "parameter", "nodes"],
+)
+def test_a_bug_behind_a_handlers_quorum_is_found(quorum: str) -> None:
+    path = spec(PETITION.format(quorum))
+    assert run("explore", path, "--jobs", "1").code == 1
+    assert accordant.verify(path, jobs=1, cache=False).claim("backed").status == "refuted"
+
+
+@pytest.mark.parametrize(("threshold", "advice"), [(100, "--size Signer=100"), (5000, "verify")])
+def test_explore_does_not_pass_where_a_handlers_quorum_cannot_be_formed(threshold, advice) -> None:
+    path = spec(PETITION.format(f"quorum Valid of Signer: size >= {threshold}"))
+    result = run("explore", path, "--jobs", "1")
+    assert result.code == 3
+    (reason,) = (line for line in result.out.splitlines() if "can form the quorum Valid" in line)
+    assert advice in reason
+
+
+def test_a_right_spec_passes_in_an_instance_that_forms_its_quorum() -> None:
+    text = PETITION.format("quorum Valid of Signer: size >= 5")
+    right = text.replace("signed -= who", "\n        signed -= who\n        filed := false")
+    result = run("explore", spec(right), "--jobs", "1")
+    assert result.code == 0
+    assert "5 Signer" in result.out

@@ -16,7 +16,7 @@ from accordant.model.system import Model
 from accordant.model.term import INT
 from accordant.modelcheck.explicit.exhaustive import NO_COMPILER, Exploration, Visited
 from accordant.modelcheck.instances.handler_sizes import covering
-from accordant.modelcheck.instances.needs import meets
+from accordant.modelcheck.instances.needs import least_quorum, meets, value_quorums
 from accordant.modelcheck.instances.scope import TICKS, Scope, faults, size_option
 from accordant.report.text.plurals import plural
 
@@ -29,7 +29,7 @@ def exploration(
     `is_sized`: whether the user has given sizes.
     """
     model, violated = one.model, None if found.found is None else found.found.name
-    caution = _never_ran(model, one.source.path, found)
+    caution = _not_exercised(model, one.source.path, found)
     return doc.Exploration(
         **common.spec_header(one, status),
         reason=unchecked(model, one.source.path, found, is_sized) or None,
@@ -92,6 +92,27 @@ def _instance(model: Model, instance: Visited) -> doc.Instance:
     )
 
 
+def _not_exercised(model: Model, path: str, found: Exploration) -> str:
+    """Say what the complete instances are too small for, and what to run; or nothing."""
+    return _never_formed(model, path, found) or _never_ran(model, path, found)
+
+
+def _never_formed(model: Model, path: str, found: Exploration) -> str:
+    """Say which quorum of values no complete instance can form, and where one can; or nothing."""
+    whole = [v.scope for v in found.visited if v.complete and v.states]
+    for quorum in value_quorums(model) if whole and found.found is None else ():
+        sort = quorum.of.name
+        least = {scope: least_quorum(quorum, scope) for scope in whole}
+        if any(n is not None and n <= scope.size(sort) for scope, n in least.items()):
+            continue
+        command = common.command("verify", path)
+        if size := least[whole[0]]:
+            larger = Scope(whole[0].resized(sort, size).sizes)
+            command = common.command("explore", path, *size_option(model, larger))
+        return f"no fully explored instance can form the quorum {quorum.name}; run `{command}`"
+    return ""
+
+
 def _never_ran(model: Model, path: str, found: Exploration) -> str:
     """Say which reachable handlers ran in no complete instance, and where they do; or nothing."""
     if found.found is not None or not found.missing:
@@ -138,4 +159,4 @@ def unchecked(model: Model, path: str, found: Exploration, is_sized: bool = Fals
                 f"no instance with {what} was fully explored; "
                 f"{run('explore', *size_option(model, scope))}"
             )
-    return "" if is_sized else _never_ran(model, path, found)
+    return "" if is_sized else _not_exercised(model, path, found)

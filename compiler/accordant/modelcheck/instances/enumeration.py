@@ -17,7 +17,7 @@ from accordant.finite.domains.links import burst
 from accordant.finite.domains.quorums import quorum_number
 from accordant.model.sorts import OpaqueSort, RoleSort
 from accordant.model.system import Linearizability, Model, QuorumLayout
-from accordant.modelcheck.instances.needs import Needs, claim_needs
+from accordant.modelcheck.instances.needs import Needs, claim_needs, quorum_needs
 from accordant.modelcheck.instances.needs import meets as meets_needs
 from accordant.modelcheck.instances.scope import (
     TICKS,
@@ -246,7 +246,8 @@ def growing_scopes(
 ) -> Iterator[Scope]:
     """Yield instances with these sizes, the others growing: one more node, value or rank a time.
 
-    They end where nothing grows any more. Sizes that grow start at `needs`.
+    They end where nothing grows any more. Sizes that grow start at `needs`. If a quorum takes more
+    values than they reach, each is followed by one that has so many.
     """
     given = dict(sizes or {})
     model = untimed(model, claims(model)) or model
@@ -257,13 +258,18 @@ def growing_scopes(
         grown = {n: LEAST._replace(**{kind: n}) for n in range(low, high + 1)}
         named = {n: _enlarged(model, _named(model, one, given), needs) for n, one in grown.items()}
         ranges.append(range(max(n for n in named if named[n] == named[low]), high + 1))
+    beyond = [
+        {name: n for name, n in one.items() if name not in given and n > GREATEST.opaque}
+        for one in quorum_needs(model, LEAST.role)
+    ]
     tried = set[_Named]()
     # There can be 100,000, so name them lazily.
     for numbers in sorted(product(*ranges), key=lambda row: sum(map(mul, row, _LATENESS))):
-        chosen = _enlarged(model, _named(model, Sizes(*numbers), given), needs)
-        if chosen not in tried:  # scopes of different sizes are different
-            tried.add(chosen)
-            yield from varied(model, chosen, given)
+        usual = _enlarged(model, _named(model, Sizes(*numbers), given), needs)
+        for chosen in (usual, *(_enlarged(model, usual, one) for one in beyond)):
+            if chosen not in tried:  # scopes of different sizes are different
+                tried.add(chosen)
+                yield from varied(model, chosen, given)
 
 
 # --- counterexamples to induction --------------------------------------------------------------

@@ -17,7 +17,7 @@ from accordant.deadline import OutOfTime, allowance
 from accordant.finite.domains.integers import has_computed_values
 from accordant.finite.domains.quorums import evaluate_condition
 from accordant.model.sorts import OpaqueSort, OrderedSort, RoleSort, SetSort
-from accordant.model.system import Model
+from accordant.model.system import Model, QuorumLayout
 from accordant.model.term import (
     And,
     Apply,
@@ -36,7 +36,7 @@ from accordant.model.term import (
     forall,
     implication,
 )
-from accordant.modelcheck.instances.scope import Scope
+from accordant.modelcheck.instances.scope import Scope, uniform_scopes
 from accordant.verdict import ObligationResult, Refuted
 
 Needs: TypeAlias = Mapping[str, int]
@@ -75,6 +75,34 @@ def claim_needs(model: Model, only: Collection[str] | None = None) -> dict[str, 
         for name, own in formulas.items()
         if only is None or name in only
     }
+
+
+def value_quorums(model: Model) -> list[QuorumLayout]:
+    """Return the quorums of opaque values, which an instance may be too small to form."""
+    return [q for q in model.quorums if q.met is not None and q.of in _growing(model)]
+
+
+def least_quorum(quorum: QuorumLayout, scope: Scope) -> int | None:
+    """Return how many values form a quorum, with the nodes and parameters of an instance."""
+    totals, parameters = dict(scope.sizes), dict(scope.parameters)
+    sizes = range(_LARGEST_QUORUM + 1)
+    met = (n for n in sizes if evaluate_condition(quorum.threshold, n, totals, parameters))
+    return next(met, None)
+
+
+def quorum_needs(model: Model, nodes: int) -> list[Needs]:
+    """Return the sizes with which each quorum of values can be formed, and then all of them.
+
+    These are no lower bounds: a claim may fail with fewer values. But a handler that waits for such
+    a quorum does nothing in a smaller instance. A threshold that depends on roles or parameters is
+    taken for so many `nodes`, or as few more as the spec allows, and for the least parameters.
+    """
+    if not (quorums := value_quorums(model)):
+        return []
+    allowed = ([*uniform_scopes(model, size)] for size in range(nodes, _LARGEST + 2))
+    least = next(filter(None, allowed), [])[-1:]
+    each = [(q.of.name, least_quorum(q, scope) or 1) for scope in least for q in quorums]
+    return [*({name: size} for name, size in each), dict(sorted(each))]
 
 
 def meets(scope: Scope, needs: Needs) -> bool:
@@ -134,11 +162,9 @@ def _growing(model: Model) -> list[Sort]:
 
 def _thresholds(model: Model, sort: Sort) -> Iterator[tuple[Sort, int]]:
     """Yield each quorum of these values that has a fixed threshold, with its least size."""
-    for quorum in model.quorums:
-        if quorum.of == sort and quorum.met is not None and quorum.is_fixed:
-            sizes = range(_LARGEST_QUORUM + 1)
-            met = (n for n in sizes if evaluate_condition(quorum.threshold, n, {}, {}))
-            yield quorum.sort, next(met, 0)
+    for quorum in value_quorums(model):
+        if quorum.of == sort and quorum.is_fixed:
+            yield quorum.sort, least_quorum(quorum, Scope(())) or 0
 
 
 @lru_cache(maxsize=4096)

@@ -30,7 +30,7 @@ from accordant.model.system import Model, Ticked
 from accordant.model.term import Symbol
 from accordant.modelcheck.handlers import handlers
 from accordant.modelcheck.instances.enumeration import capacity_scopes, novelty_scopes
-from accordant.modelcheck.instances.needs import Needs, claim_needs, meets
+from accordant.modelcheck.instances.needs import Needs, claim_needs, meets, quorum_needs
 from accordant.modelcheck.instances.scope import Scope
 from accordant.modelcheck.novelty.executions import Found, execution, is_certain, with_fewer_steps
 from accordant.modelcheck.novelty.instances import Instance, initial_states, with_drawn_constants
@@ -138,7 +138,7 @@ class NoveltySearch:
         found = [Instance(scope, _LESS**number) for number, scope in enumerate(scopes)]
         for rank, instance in enumerate(sorted(found, key=lambda one: one.scope.total)):
             instance.work = _LATER * rank * instance.weight
-        for hint in (*self._hints, *needs.values()):
+        for hint in (*self._hints, *needs.values(), *quorum_needs(self.model, nodes=3)):
             self._meet(found, hint)
         large = [
             s for one in found[:1] for s in capacity_scopes(self.model, one.scope, self._sizes)
