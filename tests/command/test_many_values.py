@@ -91,7 +91,7 @@ def test_a_hundred_values_do_not_crash_the_symmetry_reduction() -> None:
 @pytest.mark.parametrize(
     "quorum",
     [
-        "quorum Valid of Signer: size >= 12",
+        "quorum Valid of Signer: size >= 7",
         "parameter k: k >= 6\nquorum Valid of Signer: size >= k",
         "role Peer:\n    idle: bool\nquorum Valid of Signer: size > total Peer + 3",
     ],
@@ -113,8 +113,54 @@ def test_explore_does_not_pass_where_a_handlers_quorum_cannot_be_formed(threshol
 
 
 def test_a_right_spec_passes_in_an_instance_that_forms_its_quorum() -> None:
-    text = PETITION.format("quorum Valid of Signer: size >= 5")
+    text = PETITION.format("quorum Valid of Signer: size >= 4")
     right = text.replace("signed -= who", "\n        signed -= who\n        filed := false")
     result = run("explore", spec(right), "--jobs", "1")
     assert result.code == 0
-    assert "5 Signer" in result.out
+    assert "4 Signer" in result.out
+
+
+@pytest.mark.parametrize(
+    ("quorum", "guard"),
+    [
+        ("size >= 4", "who not in signed and signed includes Valid"),
+        ("size >= 2", "signed includes Valid and gone includes Valid"),
+        ("size >= 1 + 4 * strict", "strict = 1 and signed includes Valid"),
+    ],
+    ids=["one more value", "two quorums", "one value of a parameter"],
+)
+def test_a_bug_that_needs_more_than_the_smallest_quorum_is_found(quorum: str, guard: str) -> None:
+    path = spec(f"""protocol Petition
+opaque Signer
+{"parameter strict: strict <= 1" if "strict" in quorum else ""}
+quorum Valid of Signer: {quorum}
+request Sign(who: Signer)
+request Withdraw(who: Signer)
+role Clerk single never crashes:
+    signed: set Signer
+    gone: set Signer
+    filed: bool
+    on request Sign(who):
+        if {guard}: filed := true
+        signed += who
+        gone -= who
+    on request Withdraw(who):
+        signed -= who
+        gone += who
+safety open: not Clerk.filed
+""")
+    assert run("explore", path, "--jobs", "1").code == 1
+    assert accordant.verify(path, jobs=1, cache=False).claim("open").status == "refuted"
+
+
+def test_a_quorum_that_nothing_uses_need_not_be_formed() -> None:
+    text = JURY.format(100).partition("safety")[0]
+    text += "safety s: forall j: Juror: j in Court.ayes implies Court.ayes != {}\n"
+    assert run("explore", spec(text), "--jobs", "1").code == 0
+
+
+def test_a_large_parameter_of_a_threshold_does_not_make_a_spec_vacuous() -> None:
+    text = PETITION.format("parameter k: k >= 20\nquorum Valid of Signer: size >= k")
+    result = run("explore", spec(text), "--jobs", "1")
+    assert result.code == 3
+    assert "--size Signer=20,k=20" in result.out

@@ -98,18 +98,18 @@ def _not_exercised(model: Model, path: str, found: Exploration) -> str:
 
 
 def _never_formed(model: Model, path: str, found: Exploration) -> str:
-    """Say which quorum of values no complete instance can form, and where one can; or nothing."""
-    whole = [v.scope for v in found.visited if v.complete and v.states]
-    for quorum in value_quorums(model) if whole and found.found is None else ():
+    """Say which quorum of values no complete instance forms, for some parameters; or nothing."""
+    whole = [v.scope for v in found.visited if v.complete and v.states and found.found is None]
+    for quorum in value_quorums(model):
         sort = quorum.of.name
         least = {scope: least_quorum(quorum, scope) for scope in whole}
-        if any(n is not None and n <= scope.size(sort) for scope, n in least.items()):
-            continue
-        command = common.command("verify", path)
-        if size := least[whole[0]]:
-            larger = Scope(whole[0].resized(sort, size).sizes)
-            command = common.command("explore", path, *size_option(model, larger))
-        return f"no fully explored instance can form the quorum {quorum.name}; run `{command}`"
+        formed = {s.parameters for s, n in least.items() if n is not None and n <= s.size(sort)}
+        for scope in (one for one in whole if one.parameters not in formed):
+            command = common.command("verify", path)
+            if size := least[scope]:
+                larger = scope.resized(sort, size)
+                command = common.command("explore", path, *size_option(model, larger))
+            return f"no fully explored instance can form the quorum {quorum.name}; run `{command}`"
     return ""
 
 

@@ -54,16 +54,21 @@ class Boolean(Struct, frozen=True):
 Condition: TypeAlias = Union[Comparison, Boolean]
 
 
-def quantities(part: Condition | Linear) -> Iterator[Quantity]:
-    """Yield the sizes, totals and parameters that a condition or a term mentions."""
-    if isinstance(part, Quantity):
+def leaves(part: Condition | Linear) -> Iterator[Number | Quantity]:
+    """Yield the numbers and quantities that a condition or a term is made of."""
+    if isinstance(part, Number | Quantity):
         yield part
     elif isinstance(part, Boolean):
         for operand in part.operands:
-            yield from quantities(operand)
-    elif isinstance(part, Comparison | Arithmetic):
-        yield from quantities(part.left)
-        yield from quantities(part.right)
+            yield from leaves(operand)
+    else:
+        yield from leaves(part.left)
+        yield from leaves(part.right)
+
+
+def quantities(part: Condition | Linear) -> Iterator[Quantity]:
+    """Yield the sizes, totals and parameters that a condition or a term mentions."""
+    return (leaf for leaf in leaves(part) if isinstance(leaf, Quantity))
 
 
 class QuorumLayout(Placed, frozen=True):

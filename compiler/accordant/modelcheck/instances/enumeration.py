@@ -17,7 +17,8 @@ from accordant.finite.domains.links import burst
 from accordant.finite.domains.quorums import quorum_number
 from accordant.model.sorts import OpaqueSort, RoleSort
 from accordant.model.system import Linearizability, Model, QuorumLayout
-from accordant.modelcheck.instances.needs import Needs, claim_needs, quorum_needs
+from accordant.model.thresholds import quantities
+from accordant.modelcheck.instances.needs import Needs, claim_needs, least_quorum, value_quorums
 from accordant.modelcheck.instances.needs import meets as meets_needs
 from accordant.modelcheck.instances.scope import (
     TICKS,
@@ -83,17 +84,22 @@ def _named(model: Model, sizes: Sizes, given: Mapping[str, int]) -> _Named:
     return tuple(sizes.by_name(model, given).items())
 
 
-def _enlarged(model: Model, sizes: _Named, needs: Needs) -> _Named:
+def _enlarged(model: Model, sizes: _Named, needs: Needs, parameters: _Named = ()) -> _Named:
     """Return sizes that meet the `needs`, except those that give too many quorums of values."""
-    counted = (q for q in model.quorums if q.met is not None and q.of.name in needs)
-    beyond = {q.of.name for q in counted if not _can_list(q, needs[q.of.name])}
-    return tuple((name, n if name in beyond else max(n, needs.get(name, n))) for name, n in sizes)
+    wanted = {name: max(n, needs.get(name, n)) for name, n in sizes}
+    counted = (q for q in model.quorums if q.met is not None and q.of.name in needs.keys() & wanted)
+    beyond = {q.of.name for q in counted if not _can_list(q, wanted, dict(parameters))}
+    return tuple((name, n if name in beyond else wanted[name]) for name, n in sizes)
 
 
-def _can_list(quorum: QuorumLayout, size: int) -> bool:
-    """Whether a search can afford the sets of a quorum of so many values."""
-    sets = quorum_number(quorum, {quorum.of.name: size}, {}) if quorum.is_fixed else 2**size
-    return size <= _MOST_VALUES and sets <= _MOST_SETS
+def _can_list(quorum: QuorumLayout, sizes: Mapping[str, int], known: Mapping[str, int]) -> bool:
+    """Whether a search can afford the sets of a quorum. Parameters not `known` may be anything."""
+    size = sizes[quorum.of.name]
+    if size > _MOST_VALUES:
+        return False
+    named = {one.name for one in quantities(quorum.threshold) if one.kind == "parameter"}
+    sets = quorum_number(quorum, sizes, known) if named <= known.keys() else 2**size
+    return sets <= _MOST_SETS
 
 
 # --- safety ------------------------------------------------------------------------------------
@@ -178,6 +184,24 @@ def capacity_scopes(model: Model, scope: Scope, given: Container[str] = ()) -> I
             yield Scope(sizes, scope.parameters, scope.free_quorums)
 
 
+def quorum_scopes(
+    model: Model, quorums: Sequence[QuorumLayout], scope: Scope, given: Container[str] = ()
+) -> Iterator[Scope]:
+    """Yield variants of an instance with enough values for the `quorums`: each, and all together.
+
+    A handler that waits for one does nothing with fewer. They have just enough, then one more, as a
+    guard that is off by one needs, and then enough for two quorums that do not intersect.
+    """
+    least = [(q.of.name, least_quorum(q, scope) or 0) for q in quorums if q.of.name not in given]
+    for times, more in ((1, 0), (1, 1), (2, 0)):
+        for some in (*([one] for one in least), sorted(least)):
+            needs = {
+                name: times * n + more for name, n in some if times * n + more > GREATEST.opaque
+            }
+            if (sizes := _enlarged(model, scope.sizes, needs, scope.parameters)) != scope.sizes:
+                yield Scope(sizes, scope.parameters)
+
+
 def run_scope(model: Model, needs: Sequence[Needs], given: Mapping[str, int] = {}) -> Scope | None:
     """Return the instance whose runs are enumerated: three voters, and two nodes of other roles.
 
@@ -246,8 +270,8 @@ def growing_scopes(
 ) -> Iterator[Scope]:
     """Yield instances with these sizes, the others growing: one more node, value or rank a time.
 
-    They end where nothing grows any more. Sizes that grow start at `needs`. If a quorum takes more
-    values than they reach, each is followed by one that has so many.
+    They end where nothing grows any more. Sizes that grow start at `needs`. Each instance is
+    followed by its `quorum_scopes`.
     """
     given = dict(sizes or {})
     model = untimed(model, claims(model)) or model
@@ -258,18 +282,18 @@ def growing_scopes(
         grown = {n: LEAST._replace(**{kind: n}) for n in range(low, high + 1)}
         named = {n: _enlarged(model, _named(model, one, given), needs) for n, one in grown.items()}
         ranges.append(range(max(n for n in named if named[n] == named[low]), high + 1))
-    beyond = [
-        {name: n for name, n in one.items() if name not in given and n > GREATEST.opaque}
-        for one in quorum_needs(model, LEAST.role)
-    ]
+    quorums, yielded = value_quorums(model), set[Scope]()
     tried = set[_Named]()
     # There can be 100,000, so name them lazily.
     for numbers in sorted(product(*ranges), key=lambda row: sum(map(mul, row, _LATENESS))):
-        usual = _enlarged(model, _named(model, Sizes(*numbers), given), needs)
-        for chosen in (usual, *(_enlarged(model, usual, one) for one in beyond)):
-            if chosen not in tried:  # scopes of different sizes are different
-                tried.add(chosen)
-                yield from varied(model, chosen, given)
+        chosen = _enlarged(model, _named(model, Sizes(*numbers), given), needs)
+        if chosen not in tried:
+            tried.add(chosen)
+            for scope in varied(model, chosen, given):
+                for one in (scope, *quorum_scopes(model, quorums, scope, given)):
+                    if one not in yielded:
+                        yielded.add(one)
+                        yield one
 
 
 # --- counterexamples to induction --------------------------------------------------------------

@@ -16,6 +16,7 @@ from typing import TypeAlias
 from accordant.deadline import OutOfTime, allowance
 from accordant.finite.domains.integers import has_computed_values
 from accordant.finite.domains.quorums import evaluate_condition
+from accordant.model.formulas.membership import mentioned
 from accordant.model.sorts import OpaqueSort, OrderedSort, RoleSort, SetSort
 from accordant.model.system import Model, QuorumLayout
 from accordant.model.term import (
@@ -35,8 +36,9 @@ from accordant.model.term import (
     conjunction,
     forall,
     implication,
+    symbols_of,
 )
-from accordant.modelcheck.instances.scope import Scope, uniform_scopes
+from accordant.modelcheck.instances.scope import Scope
 from accordant.verdict import ObligationResult, Refuted
 
 Needs: TypeAlias = Mapping[str, int]
@@ -78,8 +80,10 @@ def claim_needs(model: Model, only: Collection[str] | None = None) -> dict[str, 
 
 
 def value_quorums(model: Model) -> list[QuorumLayout]:
-    """Return the quorums of opaque values, which an instance may be too small to form."""
-    return [q for q in model.quorums if q.met is not None and q.of in _growing(model)]
+    """Return the quorums of opaque values that are used: an instance may be too small for them."""
+    own = [q for q in model.quorums if q.met is not None and q.of in _growing(model)]
+    used = {symbol for formula in mentioned(model) for symbol in symbols_of(formula)} if own else ()
+    return [quorum for quorum in own if quorum.met in used or quorum.member in used]
 
 
 def least_quorum(quorum: QuorumLayout, scope: Scope) -> int | None:
@@ -88,21 +92,6 @@ def least_quorum(quorum: QuorumLayout, scope: Scope) -> int | None:
     sizes = range(_LARGEST_QUORUM + 1)
     met = (n for n in sizes if evaluate_condition(quorum.threshold, n, totals, parameters))
     return next(met, None)
-
-
-def quorum_needs(model: Model, nodes: int) -> list[Needs]:
-    """Return the sizes with which each quorum of values can be formed, and then all of them.
-
-    These are no lower bounds: a claim may fail with fewer values. But a handler that waits for such
-    a quorum does nothing in a smaller instance. A threshold that depends on roles or parameters is
-    taken for so many `nodes`, or as few more as the spec allows, and for the least parameters.
-    """
-    if not (quorums := value_quorums(model)):
-        return []
-    allowed = ([*uniform_scopes(model, size)] for size in range(nodes, _LARGEST + 2))
-    least = next(filter(None, allowed), [])[-1:]
-    each = [(q.of.name, least_quorum(q, scope) or 1) for scope in least for q in quorums]
-    return [*({name: size} for name, size in each), dict(sorted(each))]
 
 
 def meets(scope: Scope, needs: Needs) -> bool:

@@ -41,8 +41,8 @@ from accordant.model.sorts import (
     SetSort,
 )
 from accordant.model.system import FaultyLayout, Model, QuorumLayout, Requested, Ticked
-from accordant.model.term import BOOL, INT, Number, Sort, subterms
-from accordant.model.thresholds import quantities
+from accordant.model.term import BOOL, INT, Sort
+from accordant.model.thresholds import Number, leaves, quantities
 
 TICKS = "number of ticks"
 """The name in a scope of the most steps in which time passes in one execution."""
@@ -355,9 +355,9 @@ def with_parameters(
     fixed = {a.parameter: given[a.parameter] for a in model.assumptions if a.parameter in given}
     assumed = list(_assumed(model, sizes, range(most, -1, -1), fixed))
     greater: Sequence[int] = range(_GREATEST + 1)
-    if integers and not assumed:
-        bounds = (axiom.formula for axiom in model.axioms if axiom.origin == "parameter")
-        literals = {t.value for bound in bounds for t in subterms(bound) if isinstance(t, Number)}
+    if not assumed:
+        parts = (leaf for assumption in model.assumptions for leaf in leaves(assumption.condition))
+        literals = {leaf.value for leaf in parts if isinstance(leaf, Number)}
         near = (abs(n) + d for n in (*literals, *fixed.values()) for d in (0, 1))
         greater = sorted({*greater, *near})
     seen: set[tuple[object, ...]] = set()

@@ -29,8 +29,12 @@ from accordant.model.claims import supporting_claims
 from accordant.model.system import Model, Ticked
 from accordant.model.term import Symbol
 from accordant.modelcheck.handlers import handlers
-from accordant.modelcheck.instances.enumeration import capacity_scopes, novelty_scopes
-from accordant.modelcheck.instances.needs import Needs, claim_needs, meets, quorum_needs
+from accordant.modelcheck.instances.enumeration import (
+    capacity_scopes,
+    novelty_scopes,
+    quorum_scopes,
+)
+from accordant.modelcheck.instances.needs import Needs, claim_needs, meets, value_quorums
 from accordant.modelcheck.instances.scope import Scope
 from accordant.modelcheck.novelty.executions import Found, execution, is_certain, with_fewer_steps
 from accordant.modelcheck.novelty.instances import Instance, initial_states, with_drawn_constants
@@ -138,7 +142,13 @@ class NoveltySearch:
         found = [Instance(scope, _LESS**number) for number, scope in enumerate(scopes)]
         for rank, instance in enumerate(sorted(found, key=lambda one: one.scope.total)):
             instance.work = _LATER * rank * instance.weight
-        for hint in (*self._hints, *needs.values(), *quorum_needs(self.model, nodes=3)):
+        quorums = value_quorums(self.model)
+        first = [one.scope for one in found if one.scope.sizes == found[0].scope.sizes]
+        formed = {
+            s: None for one in first for s in quorum_scopes(self.model, quorums, one, self._sizes)
+        }
+        found += [Instance(scope, 1 / len(formed)) for scope in formed]
+        for hint in (*self._hints, *needs.values()):
             self._meet(found, hint)
         large = [
             s for one in found[:1] for s in capacity_scopes(self.model, one.scope, self._sizes)
