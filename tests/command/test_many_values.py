@@ -112,6 +112,7 @@ def test_explore_does_not_pass_where_a_handlers_quorum_cannot_be_formed(threshol
     assert advice in reason
 
 
+@pytest.mark.slow
 def test_a_right_spec_passes_in_an_instance_that_forms_its_quorum() -> None:
     text = PETITION.format("quorum Valid of Signer: size >= 4")
     right = text.replace("signed -= who", "\n        signed -= who\n        filed := false")
