@@ -6,8 +6,6 @@ The adapters are those of tests/services/checked/stock_sql.py, on a PostgreSQL t
 The times are those of the whole command, and medians of runs that take turns.
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import subprocess

@@ -7,8 +7,6 @@ row on each server. The contestants take turns in each round, and a ratio is the
 within a round. The sweeper runs, and purges the decisions as they are made.
 """
 
-from __future__ import annotations
-
 import argparse
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor

@@ -7,8 +7,6 @@ are reservations, and most others are shipments. Each audit is a process of its 
 proof in the cache. Then one reservation is spoiled, and the smallest audit must find it.
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import os

@@ -6,8 +6,6 @@ Each write waits for the one before it, so no two share a transaction. The time 
 threads. It starts a server of its own, so PostgreSQL's programs must be on PATH.
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import tempfile

@@ -9,8 +9,6 @@ are left out.
 `on demand`. It uses the cache.
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import tempfile

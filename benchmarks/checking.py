@@ -10,8 +10,6 @@ A command whose seeds take over ten seconds of wall time spends a tenth of that 
 On a busy machine the baseline may get there, which raises the ratios by up to a tenth.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import math

@@ -15,8 +15,6 @@ The order matters of steps that change what a claim speaks of. So there are two 
 `safety` properties are looked at, and one for all properties, as `explore` looks at them.
 """
 
-from __future__ import annotations
-
 import sys
 from collections import deque
 from collections.abc import Collection, Hashable, Mapping

@@ -4,8 +4,6 @@ A row has the processor time to parse, check and lower a spec, at a usual size a
 that. The time per item, relative to that at the usual size, stays near 1 if compiling is linear.
 """
 
-from __future__ import annotations
-
 import argparse
 import time
 from typing import Final

@@ -6,8 +6,6 @@ Each command has one job and an empty cache. The aim for a service of 200 lines 
 The second run of `coverage` finds all its results in the cache.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

@@ -1,7 +1,5 @@
 """Databases behind a proxy on loopback, which delays each round trip as a network would."""
 
-from __future__ import annotations
-
 import argparse
 import socket
 import threading

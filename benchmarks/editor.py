@@ -6,8 +6,6 @@ The server is started anew, as an editor does it, and asked about names in all p
 the same while somebody types, right behind each letter and when it is at work on the text.
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import re

@@ -7,8 +7,6 @@ TLC runs with two workers on a module that has its configuration beside it. `ben
 compares whole commands, with compilation and memory.
 """
 
-from __future__ import annotations
-
 import argparse
 import time
 from collections.abc import Mapping

@@ -6,8 +6,6 @@ By default it takes one small instance of each bundled spec. TLC also checks the
 exit code is 1 if a count or a verdict differs.
 """
 
-from __future__ import annotations
-
 import argparse
 import sys
 import tempfile

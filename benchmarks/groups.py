@@ -7,8 +7,6 @@ that must not overlap (booking.accord). The code by hand locks the row of the la
 Each call has a transaction of its own, and costs the CPU time of that process and of its backend.
 """
 
-from __future__ import annotations
-
 import argparse
 import datetime as dt
 from collections.abc import Callable, Iterator

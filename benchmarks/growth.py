@@ -7,8 +7,6 @@ A ratio of medians should be near 1. Times are noisy, so the exit code does not 
 `tests/host/test_growth.py` counts the work instead.
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import tempfile

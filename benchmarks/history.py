@@ -6,8 +6,6 @@ are linearizable; in the illegal ones a single read sees a value that was never 
     python -m benchmarks.history [MOST_OPERATIONS]
 """
 
-from __future__ import annotations
-
 import sys
 import time
 from dataclasses import dataclass, replace

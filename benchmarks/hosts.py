@@ -8,8 +8,6 @@ at the end. It needs Linux, root, iproute2 and redis-py, and exits with 2 if it 
 namespaces.
 """
 
-from __future__ import annotations
-
 import argparse
 import itertools
 import os

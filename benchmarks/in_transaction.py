@@ -6,8 +6,6 @@ It starts a PostgreSQL. Both sides move money between two wallets, each call in 
 own, in short rounds that take turns. The operation is `move` in tests/services/mapped/bank.accord.
 """
 
-from __future__ import annotations
-
 import argparse
 import multiprocessing
 from collections.abc import Callable

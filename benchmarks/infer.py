@@ -11,8 +11,6 @@ without imports and without the second proof. Over several seeds they are a geom
 The results of another commit are not proved again.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import os

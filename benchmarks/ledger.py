@@ -5,8 +5,6 @@
 The short lists are in the same service. Calls on both take turns, and each figure is the median.
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import tempfile

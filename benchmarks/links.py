@@ -8,8 +8,6 @@ take turns, so that changes in machine speed affect both alike. The ratios are m
 rounds: of requests per second, and of requests per CPU second of all nodes.
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import tempfile

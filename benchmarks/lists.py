@@ -3,8 +3,6 @@
 python -m benchmarks.lists [--size 100000]
 """
 
-from __future__ import annotations
-
 import argparse
 import tempfile
 import time

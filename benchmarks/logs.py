@@ -7,8 +7,6 @@ printed. A deviating log has a wrong value near its end.
     python -m benchmarks.logs [--memory] [LINES]
 """
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

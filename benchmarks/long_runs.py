@@ -6,8 +6,6 @@ The ratio is the CPU time of checking the last quarter of the steps, over that o
 A first run is left out, in which the claims are compiled.
 """
 
-from __future__ import annotations
-
 import argparse
 from pathlib import Path
 from time import thread_time

@@ -8,8 +8,6 @@ The transfers run on a PostgreSQL without fsync, each in a transaction of its ow
 take turns on one table, and the result has the medians of their times and of the ratios.
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import subprocess

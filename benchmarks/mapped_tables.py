@@ -7,8 +7,6 @@ short rounds that take turns. The adapter is `Right` in tests/services/checked/s
 `--state`, it instead reads the whole state of so many rows, and reports the time and the memory.
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import os

@@ -11,8 +11,6 @@ The CPU time is that of all processes, from start to exit. Memory is sampled fiv
 the most that any process had, and the most that all had together (on Linux, shared pages once).
 """
 
-from __future__ import annotations
-
 import argparse
 import resource
 import subprocess

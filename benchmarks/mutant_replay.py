@@ -7,8 +7,6 @@ node gets in simulations of the original module, with crashes and recovery. For 
 output says how often the mutated line was reached, and how the results and states compare.
 """
 
-from __future__ import annotations
-
 import argparse
 import sys
 from collections import Counter

@@ -19,8 +19,6 @@ mutants there is no search for a violating execution.
 Exit codes: 0 survivors and explanations match, 1 they do not, 2 an unmodified spec is not proved.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import multiprocessing

@@ -4,8 +4,6 @@ Each shape repeats one operation that has nothing to do with the others. A row h
 `accordant check` and of `accordant build`, with one job and an empty cache.
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import resource

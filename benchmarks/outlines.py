@@ -5,8 +5,6 @@
 No cache is used, so the time for an outline includes deriving and selecting its lemmas.
 """
 
-from __future__ import annotations
-
 import argparse
 import time
 from pathlib import Path

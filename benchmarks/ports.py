@@ -5,8 +5,6 @@ again, for the next server or for an outgoing connection. So these are chosen an
 ports of a local cluster.
 """
 
-from __future__ import annotations
-
 import atexit
 from collections import deque
 from contextlib import ExitStack

@@ -7,8 +7,6 @@ mention it. A claim goes too if its proof mentions that ghost, or uses a claim t
 Dependencies are followed by name. A name that has two meanings can only keep more of the spec.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence, Set
 
 from accordant.diagnostics import Diagnostics, Source, Span

@@ -11,8 +11,6 @@ process. It prints a line for each attempt that was made: its table and row in
 processor time.
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import sys

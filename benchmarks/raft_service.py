@@ -5,8 +5,6 @@ class are inside a replica, so they need no network to reach it, and are measure
 and on a follower. The sides take turns, and each figure is the median of the rounds.
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import subprocess

@@ -19,8 +19,6 @@ With `--reported`, plain `verify` runs once on each spec of benchmarks/reported.
 from public bug reports, and no search was tuned on them.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import os

@@ -4,8 +4,6 @@ Each kind repeats one construct. A row has the model's symbols, the subterms of 
 its obligations, and the CPU time to compile and verify it.
 """
 
-from __future__ import annotations
-
 import argparse
 import time
 from collections.abc import Iterable, Iterator

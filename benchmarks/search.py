@@ -8,8 +8,6 @@ twice the work. Compiling is left out, and work is counted, so only the steps pe
 second depend on the machine. Judge a change of the search by the mean.
 """
 
-from __future__ import annotations
-
 import argparse
 import time
 from collections.abc import Iterator

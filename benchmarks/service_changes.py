@@ -5,8 +5,6 @@ upgrade in the mode that the change allows, and for that upgrade where the old v
 verified before. Each begins with an empty cache. The ratios to the first are in parentheses.
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import resource

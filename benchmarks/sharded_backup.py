@@ -7,8 +7,6 @@ as many. The pause is measured from the first call that pauses a group until all
 tables are filled in bulk. PostgreSQL's programs must be on PATH.
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import tempfile

@@ -9,8 +9,6 @@ upsert, and a transfer is a transaction with two updates. The contestants take t
 and a ratio is the median of those within a round.
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 from collections.abc import Awaitable, Callable

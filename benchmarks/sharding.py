@@ -5,8 +5,6 @@
 All services are SQLite files. Times are noisy, so the exit code does not depend on them.
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import tempfile

@@ -7,8 +7,6 @@ says what the simulator adds: effects as data, durable stores, timers, faults.
     python -m benchmarks.simulator [MODULE ...]
 """
 
-from __future__ import annotations
-
 import sys
 import time
 from collections.abc import Callable

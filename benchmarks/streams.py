@@ -8,8 +8,6 @@ are those sent and written. Recovery is the CPU time from opening the store of t
 the requests to the next answer. Exit code 1 if the bytes per request grow by half.
 """
 
-from __future__ import annotations
-
 import argparse
 import gc
 import heapq

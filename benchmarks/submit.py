@@ -6,8 +6,6 @@ The plain table has only a generated primary key and two text columns. The node 
 the measurement, so that running the requests takes no time from it. Use a database of no value.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import sqlite3

@@ -8,8 +8,6 @@ properties and scenarios. Compiling the spec counts for neither. The exit code i
 proved or its module is not validated.
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import sys

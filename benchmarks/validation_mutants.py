@@ -11,8 +11,6 @@ or left undecided. `--results FILE` appends the verdicts to a file, from which a
 unread parts. A mutant that this does not reject goes through `accordant.validate` as before.
 """
 
-from __future__ import annotations
-
 import argparse
 import ast
 import copy

@@ -6,8 +6,6 @@ The options are those of `accordant verify`, whose `--profile` shows the names o
 cache is not used.
 """
 
-from __future__ import annotations
-
 import argparse
 import sys
 from collections.abc import Sequence

@@ -4,8 +4,6 @@ Run `python editors/generate.py` after a change to `grammar.lark` or to the tabl
 functions. A keyword that no group below has is highlighted as a plain keyword.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import textwrap

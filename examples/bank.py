@@ -13,8 +13,6 @@ protocol. Without that the sum over all accounts would not be kept.
     python examples/bank.py --transfers 200 --kills 10 --seed 1
 """
 
-from __future__ import annotations
-
 import asyncio
 import sqlite3
 import sys

@@ -1,7 +1,5 @@
 """What the examples share: options, a directory for their data, and a killer of their processes."""
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import sys

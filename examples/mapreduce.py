@@ -6,8 +6,6 @@ Unlike that, it reads hidden names, with a warning, and does not use `combine`.
     python examples/mapreduce.py examples/batch/words.py docs --output words.jsonl
 """
 
-from __future__ import annotations
-
 import argparse
 import sys
 from collections.abc import Callable, Iterator

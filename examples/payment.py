@@ -5,8 +5,6 @@
 It works in a temporary directory, and leaves nothing behind but cached proofs.
 """
 
-from __future__ import annotations
-
 import argparse
 import sys
 from contextlib import chdir

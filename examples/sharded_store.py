@@ -8,8 +8,6 @@ processes can use one store at the same time.
     python examples/sharded_store.py transfer ada bob 30
 """
 
-from __future__ import annotations
-
 import gc
 import io
 import sys

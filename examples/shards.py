@@ -12,8 +12,6 @@ connection broke. In the end each key must be served by exactly one server, with
     python examples/shards.py --seconds 10 --kills 6 --seed 1
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import sys

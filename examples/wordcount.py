@@ -6,8 +6,6 @@ It runs the job batch/words.py on local workers, and compares the result with a 
     python examples/wordcount.py docs --repeat 50 --plot speedup.svg
 """
 
-from __future__ import annotations
-
 import importlib.util
 import json
 import sys

@@ -13,8 +13,6 @@ With slow tests, that is nearly all of them. So `--touched` takes only a changed
 tests: its folders, and the files that import it themselves. Other changes count as above.
 """
 
-from __future__ import annotations
-
 import re
 import subprocess
 from collections.abc import Callable, Iterable

@@ -5,8 +5,6 @@ longer than the run that the test is about. Both results depend only on their in
 immutable. The tests of the compiler and of the commands share nothing, nor does any subprocess.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from importlib import import_module
 

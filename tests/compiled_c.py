@@ -9,8 +9,6 @@ still misses and is filled. The libraries are in `ACCORDANT_TEST_LIBRARIES`, whi
 between runs, or else beside the proofs of this run.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator, Sequence
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Specs compiled for the tests of all rooms: each text once."""
 
-from __future__ import annotations
-
 from functools import cache
 from pathlib import Path
 from textwrap import dedent

@@ -4,8 +4,6 @@ Many tests start processes with their own `PYTHONPATH`, so that variable cannot 
 copy. The copy therefore gets a virtual environment, which links to the installed packages.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

@@ -1,7 +1,5 @@
 """Reads the fenced blocks of the manual, and runs their commands as a reader would."""
 
-from __future__ import annotations
-
 import os
 import re
 import shlex

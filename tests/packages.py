@@ -1,7 +1,5 @@
 """The tables of packages in ARCHITECTURE.md: which package may import which."""
 
-from __future__ import annotations
-
 import re
 from functools import cache
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Processes that a test starts."""
 
-from __future__ import annotations
-
 import subprocess
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress

@@ -3,8 +3,6 @@
 `.ci/slow` keeps one such file for each state of the checkout.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -9,8 +9,6 @@ and slow ones that cost too little to leave out. Each folder's guards have a bud
 do not fit it count as slow: `selection/moved.txt` lists them.
 """
 
-from __future__ import annotations
-
 import os
 from collections import Counter, defaultdict
 from collections.abc import Container

@@ -1,7 +1,5 @@
 """Which package may import which, and rules that hold for every file."""
 
-from __future__ import annotations
-
 import ast
 import re
 import subprocess
@@ -228,7 +226,7 @@ def tracked() -> list[Path]:
         listed = subprocess.run(
             ["git", "ls-files", "-z"], cwd=ROOT, capture_output=True, check=True, text=True
         ).stdout
-    except (OSError, subprocess.CalledProcessError):
+    except OSError, subprocess.CalledProcessError:
         return [ROOT / path for path in MODULES]
     return [ROOT / name for name in listed.split("\0") if name and (ROOT / name).is_file()]
 

@@ -3,8 +3,6 @@
 Commands outside fenced blocks run in test_shown_commands.py.
 """
 
-from __future__ import annotations
-
 import re
 import shlex
 import subprocess

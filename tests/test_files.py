@@ -1,7 +1,5 @@
 """Atomic writes: what is on the disk after success and after each kind of failure."""
 
-from __future__ import annotations
-
 import errno
 import os
 import stat

@@ -1,7 +1,5 @@
 """Multi-Paxos forgets decided slots, its learners catch up, and its released data still opens."""
 
-from __future__ import annotations
-
 import asyncio
 from dataclasses import replace
 from pathlib import Path

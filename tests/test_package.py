@@ -1,7 +1,5 @@
 """What they have who installed Accordant: from a wheel, from a git URL, in their own project."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

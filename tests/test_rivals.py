@@ -1,7 +1,5 @@
 """The comparison with other checkers passes only if each counts the instance's states."""
 
-from __future__ import annotations
-
 import sys
 from functools import partial
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The wheel from `runtime/` runs nodes and operators' commands, without a compiler or solver."""
 
-from __future__ import annotations
-
 import json
 import re
 import shutil

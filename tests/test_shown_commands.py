@@ -7,8 +7,6 @@ a mention of `accordant` that lacks its arguments is only parsed, in command/tes
 Benchmarks and installations are marked `slow`, and run at their smallest size.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import shlex

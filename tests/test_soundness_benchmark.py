@@ -1,7 +1,5 @@
 """The compiler refuses each wrong spec of `benchmarks/soundness`, and its mutant proves it."""
 
-from __future__ import annotations
-
 import ast
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The benchmark of request streams runs, and counts work that does not depend on the machine."""
 
-from __future__ import annotations
-
 import pytest
 from accordant_runtime.load import load
 

@@ -1,7 +1,5 @@
 """Adapting to the machine: processors, the C compiler, and systems without POSIX modules."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

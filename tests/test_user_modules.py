@@ -1,7 +1,5 @@
 """Wherever the user's code is imported, it finds its own modules, and an error names its line."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 import sysconfig

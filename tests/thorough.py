@@ -1,7 +1,5 @@
 """How often a property is tried: a few times with every commit, ten times as often in long runs."""
 
-from __future__ import annotations
-
 import os
 
 TIMES = 10 if os.environ.get("ACCORDANT_THOROUGH") else 1

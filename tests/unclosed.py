@@ -7,8 +7,6 @@ SQLite's connections are tracked, because a pool or a cache can keep one alive f
 and because they warn only from Python 3.13 on.
 """
 
-from __future__ import annotations
-
 import gc
 import os
 import sqlite3

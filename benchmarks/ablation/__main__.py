@@ -12,8 +12,6 @@ With `--spec`, a part may also be one row of `prove/solvers/attempts.py`, in the
 Each run has a new process, an empty cache and one job. CPU time includes the C compiler.
 """
 
-from __future__ import annotations
-
 import argparse
 import sys
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """The parts that can be switched off, and the spec that needs each one."""
 
-from __future__ import annotations
-
 import inspect
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager

@@ -14,8 +14,6 @@ The only row of an effort is needed here as soon as it decides anything. To see 
 needs it, give it to `python -m benchmarks.ablation`.
 """
 
-from __future__ import annotations
-
 import argparse
 import inspect
 import sys

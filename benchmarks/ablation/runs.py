@@ -1,7 +1,5 @@
 """One run of `verify` or `infer` in a process of its own."""
 
-from __future__ import annotations
-
 import math
 import multiprocessing
 import os

@@ -11,8 +11,6 @@ or in the comment above a row of `prove/solvers/attempts.py`. The sentence has o
 It may end in ", in a quick round" or in ", for `infer`". Otherwise it is about a plain `verify`.
 """
 
-from __future__ import annotations
-
 import re
 from argparse import ArgumentTypeError
 from collections.abc import Iterator

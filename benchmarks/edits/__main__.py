@@ -8,8 +8,6 @@ neither is expected, it is the first failing step, when a terminal would show it
 with `--jobs 1`.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import os

@@ -11,8 +11,6 @@ It starts a server of its own, so PostgreSQL's programs must be on PATH. Procras
 take part if they are installed: `pip install procrastinate pgqueuer asyncpg`.
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import itertools

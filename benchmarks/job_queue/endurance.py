@@ -12,8 +12,6 @@ It starts a server of its own, once for each directory with PostgreSQL's program
 PATH. `micromamba create -p DIR -c conda-forge postgresql` installs the newest into DIR/bin.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import os

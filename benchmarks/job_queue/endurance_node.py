@@ -4,8 +4,6 @@ Each line of the output is an event and a job: `queued`, `began`, `charged`, or 
 charge that a stop has cut short.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import random

@@ -4,8 +4,6 @@ A job does nothing but enqueue its successor, so the backlog keeps its size, and
 counted has cost one enqueue, one claim and one record of its end. All commits are durable.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import tempfile

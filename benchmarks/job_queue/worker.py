@@ -2,8 +2,6 @@
 reads with the number of jobs that it has done. It ends with its input.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import sys

@@ -4,8 +4,6 @@ Three nodes each, on this machine, with their data in the same directory, under 
 is not installed is left out, and said to be. `--write FILE` puts the results into a page.
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import platform

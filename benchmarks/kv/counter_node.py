@@ -5,8 +5,6 @@ per second of so many callers in this process, each of which waits for its resul
 `threads`, or `tasks` of asyncio; PySyncObj has callbacks in place of tasks.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import sys

@@ -7,8 +7,6 @@ turns of each node's event loop are shown, and how often there was another term.
     python -m benchmarks.kv.handover [MEGABYTES] [VALUE_BYTES] [--trace]
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import sys

@@ -6,8 +6,6 @@ written. Times are the processor's, so that other programs on the machine do not
     python -m benchmarks.kv.image [KEYS]
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import sys

@@ -7,8 +7,6 @@ state over, and so shortened its log. Then all nodes are killed and started agai
     nice python -m benchmarks.kv.large [KEYS] [VALUE_BYTES]
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import sys
@@ -166,7 +164,7 @@ class _Run:
 def _resident(pid: int) -> int:
     try:
         pages = Path(f"/proc/{pid}/statm").read_text("ascii").split()[1]
-    except (OSError, IndexError):
+    except OSError, IndexError:
         return 0
     return int(pages) * os.sysconf("SC_PAGE_SIZE")
 

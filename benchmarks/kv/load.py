@@ -5,8 +5,6 @@ sent was encoded before, and of what comes back only as much is looked at as tel
 error. `Wire` is what differs from system to system.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Coroutine, Sequence
 from dataclasses import dataclass

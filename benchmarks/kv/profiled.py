@@ -1,7 +1,5 @@
 """Runs the command under cProfile: `python -m benchmarks.kv.profiled OUT.pstats node ...`."""
 
-from __future__ import annotations
-
 import cProfile
 import sys
 from time import process_time

@@ -6,8 +6,6 @@ committed. It does as little as it can, in the library's own loop, to take nothi
 measured. `LEADER` is answered by 1 or 0.
 """
 
-from __future__ import annotations
-
 import socket
 import sys
 from importlib import import_module

@@ -7,8 +7,6 @@
 The systems take turns in each round, and the figures are medians over the rounds.
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import subprocess

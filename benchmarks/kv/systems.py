@@ -1,7 +1,5 @@
 """The systems that are compared, each as three processes on this machine."""
 
-from __future__ import annotations
-
 import json
 import os
 import shutil
@@ -78,7 +76,7 @@ class _Processes:
         while True:
             try:
                 return self.leader()
-            except (OSError, LoadError):
+            except OSError, LoadError:
                 if time.monotonic() > deadline:
                     raise
                 time.sleep(0.1)

@@ -4,8 +4,6 @@ Of HTTP/2 and gRPC there is only as much here as a load needs: headers without c
 so large that they never fill, and of a response whether it carries a message.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from struct import pack
 

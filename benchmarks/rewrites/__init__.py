@@ -1,7 +1,5 @@
 """Rewrites that change how a spec is spelled and keep its safety properties true."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Literal

@@ -15,8 +15,6 @@ With `--payloads` the corpus is the bundled specs, which keep their proofs of sa
 are `record`, `union`, `list` and `int`, each of which replaces the opaque types. The prover runs.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import random

@@ -5,8 +5,6 @@ inside it. The text has no comments or docstrings, and only what safety depends 
 liveness properties or migrations.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterable, Iterator
 from functools import lru_cache

@@ -1,7 +1,5 @@
 """Rewrites that move a case distinction between handlers and `if`."""
 
-from __future__ import annotations
-
 from itertools import takewhile
 
 from accordant.syntax import tree

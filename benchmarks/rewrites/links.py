@@ -1,7 +1,5 @@
 """Rewrites that strengthen the links, which only removes executions."""
 
-from __future__ import annotations
-
 from benchmarks.rewrites.editor import Editor, NotApplicable
 
 

@@ -1,7 +1,5 @@
 """Rewrites among `int`, `counter`, `ordered` and `opaque`."""
 
-from __future__ import annotations
-
 from accordant.syntax import tree
 from accordant.typecheck.tree import checked
 from accordant.typecheck.tree.types import INT, OrderedType, Type

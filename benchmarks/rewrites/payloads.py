@@ -1,7 +1,5 @@
 """Rewrites that give a spec payloads in place of its opaque types, and keep its written proof."""
 
-from __future__ import annotations
-
 import re
 import time
 from collections.abc import Collection

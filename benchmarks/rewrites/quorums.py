@@ -1,7 +1,5 @@
 """The rewrite that spells a quorum test as a comparison of sizes."""
 
-from __future__ import annotations
-
 from accordant.syntax import tree
 from accordant.typecheck.names.mentions import mentions
 

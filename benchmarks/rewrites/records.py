@@ -1,7 +1,5 @@
 """Rewrites between records and separate variables or fields."""
 
-from __future__ import annotations
-
 from accordant.syntax import tree
 from accordant.typecheck.names.mentions import mentions
 from accordant.typecheck.tree import types

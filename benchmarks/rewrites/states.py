@@ -1,7 +1,5 @@
 """Rewrites between the states of a role and a variable."""
 
-from __future__ import annotations
-
 from accordant.syntax import tree
 from accordant.typecheck.tree import checked
 from accordant.typecheck.tree.types import BOOL, EnumType

@@ -1,7 +1,5 @@
 """Rewrites that add something on which no property depends."""
 
-from __future__ import annotations
-
 from accordant.syntax import tree
 
 from benchmarks.rewrites.editor import Editor, NotApplicable, handlers_of

@@ -1,7 +1,5 @@
 """Where a spec reads and assigns a variable of a role."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from accordant.syntax import tree

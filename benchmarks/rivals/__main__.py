@@ -8,8 +8,6 @@ same processors. A ratio is the rival's figure divided by Accordant's. The exit 
 fails or counts other states than the instance has. It needs Linux.
 """
 
-from __future__ import annotations
-
 import argparse
 import shutil
 import sys

@@ -1,7 +1,5 @@
 """The models, each written three times, and their instances."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import Path

@@ -1,7 +1,5 @@
 """How each checker is run. Each returns the number of distinct states, or else what went wrong."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

@@ -1,7 +1,5 @@
 """The time and memory of all the processes that a function starts. Linux only."""
 
-from __future__ import annotations
-
 import ctypes
 import multiprocessing
 import os

@@ -11,8 +11,6 @@ unfinished proof is verified with `--quick`, as its author would.
 `verify`. `--operations` verifies a generated service of each size, in place of the specs.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import shutil

@@ -1,7 +1,5 @@
 """A service of any size: tables of accounts, each with two operations, two tasks and a claim."""
 
-from __future__ import annotations
-
 _HEAD = """protocol Accounts
 opaque Id
 record Account(balance: int, limit: int, owner: Id)

@@ -12,8 +12,6 @@ The exit code is 1 if an edit no longer applies or no longer gives a proof. Surv
 listed. With `--unmutated`, it is 1 unless the real compiler gives each spec its recorded verdict.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import os

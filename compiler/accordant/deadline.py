@@ -14,8 +14,6 @@ machine. Solvers and samplers `spend` their own counts of steps, scaled so that 
 takes about a second. `allowance` makes such a limit, and `turns` shares work among searches.
 """
 
-from __future__ import annotations
-
 import signal
 import sys
 import threading
@@ -292,7 +290,7 @@ def limited(seconds: float | None, work: Callable[[], _Result]) -> _Result:
             if isinstance(outer, _Watchdog):
                 outer.postpone()
             raise OutOfTime from None
-        except (Exhausted, MemoryError):
+        except Exhausted, MemoryError:
             note_lack_of_memory()
             raise OutOfMemory("the memory limit was reached") from None
         finally:

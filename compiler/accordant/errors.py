@@ -1,7 +1,5 @@
 """The exceptions of the API, besides `SpecError` and `OutOfTime`."""
 
-from __future__ import annotations
-
 from accordant_common.errors import AccordantError
 
 

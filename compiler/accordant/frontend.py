@@ -1,7 +1,5 @@
 """From a file to a model: the stages that every command begins with."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass
 from pathlib import Path

@@ -5,8 +5,6 @@ still lead to right verdicts, and the user gets these with a note. But if the ev
 with a search, one of them is wrong about the spec's meaning, and no verdict can be given.
 """
 
-from __future__ import annotations
-
 import os
 import tempfile
 import traceback
@@ -46,11 +44,11 @@ def heuristic(name: str) -> Iterator[None]:
     """Leave the body if it fails unexpectedly, provided that somebody reports `failed_searches`."""
     try:
         yield
-    except (Exhausted, MemoryError):
+    except Exhausted, MemoryError:
         if _notes.get() is None:
             raise
         note_lack_of_memory()
-    except (ReplayError, AccordantError, OSError):
+    except ReplayError, AccordantError, OSError:
         raise
     except Exception as error:
         if (notes := _notes.get()) is None or is_strict():

@@ -5,8 +5,6 @@ always heed them; and Python forgets an exception that a destructor raises, of w
 very many.
 """
 
-from __future__ import annotations
-
 import os
 import signal
 import sys

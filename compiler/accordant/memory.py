@@ -7,8 +7,6 @@ Allocators keep what a stopped search has freed. So the process may then grow by
 left, and the next search is not stopped for its predecessor's sake.
 """
 
-from __future__ import annotations
-
 import os
 import sys
 from contextlib import suppress

@@ -4,8 +4,6 @@ Code names what it does with `timed`. Nothing is measured unless a caller is `re
 verdict depends on these times.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Hashable, Iterator
 from contextlib import contextmanager

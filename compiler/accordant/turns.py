@@ -7,8 +7,6 @@ every machine and under every time limit that it meets.
 A search is a generator that yields after each turn. `coroutine` makes one of a plain function.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Generator, Iterable, Sequence
 from contextlib import closing
 from contextvars import Context, copy_context
@@ -31,7 +29,7 @@ _TURN = 1.0
 
 _Result = TypeVar("_Result")
 
-Turns: TypeAlias = Generator[_Result | None, None, None]
+Turns: TypeAlias = Generator[_Result | None]
 """A search, which yields after each turn what it has found, or None."""
 
 
@@ -127,7 +125,7 @@ _Search = TypeVar("_Search", bound=Search)
 
 def in_turns(
     searches: Sequence[_Search], after_turn: Callable[[], None] = lambda: None
-) -> Generator[_Search, None, None]:
+) -> Generator[_Search]:
     """Run searches, the most promising one first; yield each as it ends. Close this when done."""
 
     def run(search: _Search) -> _Search:

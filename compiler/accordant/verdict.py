@@ -4,8 +4,6 @@
 parts, or where the action cannot touch the property. `Unknown` is never a pass.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from enum import StrEnum
 from typing import Literal, TypeAlias, Union

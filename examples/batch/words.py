@@ -1,7 +1,5 @@
 """A job for `accordant mapreduce`: how often each word occurs, and in which files."""
 
-from __future__ import annotations
-
 import re
 import unicodedata
 from collections import Counter

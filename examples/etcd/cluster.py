@@ -5,8 +5,6 @@
 The directory is created, and gets the logs. The program `etcd` must be on the PATH.
 """
 
-from __future__ import annotations
-
 import json
 import shutil
 import signal

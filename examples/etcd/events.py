@@ -1,7 +1,5 @@
 """The events and variables in the log of etcd 3.4, for `accordant check-trace --map`."""
 
-from __future__ import annotations
-
 import json
 import re
 from typing import Any

@@ -11,8 +11,6 @@ payment service's URL, in place of a stand-in on loopback. `DATA` names another 
 `data` for the files of these two.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import AsyncIterator
 from contextlib import AsyncExitStack, asynccontextmanager

@@ -1,7 +1,5 @@
 """The adapter of the service `Payments`, for an HTTP API with idempotency keys."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from contextlib import closing

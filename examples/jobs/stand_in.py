@@ -3,8 +3,6 @@
 `POST /charges` makes one charge per `Idempotency-Key`, and `GET /charges` lists the paid orders.
 """
 
-from __future__ import annotations
-
 import json
 import sqlite3
 import threading

@@ -1,7 +1,5 @@
 """Running an example as a program. This imports little, so that a short command starts quickly."""
 
-from __future__ import annotations
-
 import signal
 import sys
 from collections.abc import Callable

@@ -8,8 +8,6 @@
 file of the stand-in for a payment provider.
 """
 
-from __future__ import annotations
-
 import os
 
 import sqlalchemy as sql

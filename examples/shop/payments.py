@@ -3,8 +3,6 @@
 An adapter for a real provider sends one HTTP request, with the order as its idempotency key.
 """
 
-from __future__ import annotations
-
 import os
 import sqlite3
 import threading

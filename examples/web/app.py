@@ -5,8 +5,6 @@
 `CLUSTER` names another cluster file, and `DATA` another directory than `data`.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 from collections.abc import AsyncIterator

@@ -1,7 +1,5 @@
 """Reads compressed data in bounded memory. Its first bytes tell the format, not a file's name."""
 
-from __future__ import annotations
-
 import bz2
 import lzma
 import re

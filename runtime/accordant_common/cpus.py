@@ -1,7 +1,5 @@
 """How many processors this process may use: the default for every number of workers."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Atomic and durable writes: a reader of a path finds the old file or the new one, never a part."""
 
-from __future__ import annotations
-
 import os
 import stat
 import sys

@@ -8,8 +8,6 @@ A chunk's size is a power of two. So a frame that is just larger than one gets a
 size, and the calls below it use the other half. Memory that is never touched costs nothing.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Final, TypeVar
 

@@ -6,8 +6,6 @@ So our processes begin with the path of Python itself and what is installed; the
 this process knows come after it. An application of the user's is found there, and hides nothing.
 """
 
-from __future__ import annotations
-
 import os
 import pickle
 import signal
@@ -177,7 +175,7 @@ class Aside:
                 source.flush()
                 while True:
                     self._take(pickle.load(answers))
-        except (EOFError, OSError, ValueError, pickle.UnpicklingError):
+        except EOFError, OSError, ValueError, pickle.UnpicklingError:
             return  # it has ended, or was ended
 
     @property

@@ -1,7 +1,5 @@
 """Reading the text files that people write: UTF-8, with or without a byte order mark."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from pathlib import Path
 

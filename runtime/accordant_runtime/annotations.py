@@ -1,7 +1,5 @@
 """The annotations of a generated module, in the notation of its table `TYPES`."""
 
-from __future__ import annotations
-
 import ast
 from typing import Any
 

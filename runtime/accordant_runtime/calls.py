@@ -30,8 +30,6 @@ those in `SETTINGS` with the node's values. A timer in `TUNED_TIMERS` is armed w
 allows for all values of its setting, and the driver narrows that range.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from typing import Any, Final, TypeAlias

@@ -1,7 +1,5 @@
 """What the build of a module has left unconfirmed, as the module's header says."""
 
-from __future__ import annotations
-
 import inspect
 import re
 import sys

@@ -13,8 +13,6 @@ integer is a JSON number, or `{"hex": "-1f…"}` if it has more than `DECIMAL_BI
 object in an opaque value makes that value a payload of dicts and lists (payloads.py).
 """
 
-from __future__ import annotations
-
 import dataclasses
 import enum
 import json
@@ -368,6 +366,6 @@ def _opaque(data: Json, depth: int = 0) -> object:
                 return Fingerprint(**data)
             (_,) = data
             return b64decode(data["bytes"], validate=True)
-        except (ValueError, TypeError, KeyError):
+        except ValueError, TypeError, KeyError:
             raise CodecError(f"{data!r} is not a value") from None
     return data

@@ -1,7 +1,5 @@
 """The constants of all nodes: what a spec assumes of them, and random ones that meet it."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress
 from random import Random

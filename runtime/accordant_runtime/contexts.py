@@ -12,8 +12,6 @@ callers, so it names the context wherever their work meets, and wherever it call
 See docs/backend/adapters.md#context-variables.
 """
 
-from __future__ import annotations
-
 import types
 from collections.abc import Callable, Coroutine, Generator
 from contextvars import Context

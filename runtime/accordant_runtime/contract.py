@@ -69,8 +69,6 @@ underscore if the spec declares that name.
 - `broken_assumptions(nodes)`: The assumptions about constants that these nodes violate.
 """
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Iterable, Mapping, Sequence
 from typing import Any, ClassVar, Final, Literal, NamedTuple, Protocol, TypeAlias
 

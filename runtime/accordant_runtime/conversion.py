@@ -4,8 +4,6 @@ A field that the target lacks is dropped. One that the source lacks gets its dec
 else the default of its type. A member or case that the target lacks cannot be represented.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping
 from operator import attrgetter
 from typing import Any, TypeAlias

@@ -4,8 +4,6 @@ Django has a connection for each thread, and returns it to the pool only at the 
 request. Nothing here imports Django, or has an effect in a program without it.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import sys

@@ -1,7 +1,5 @@
 """A field that the application's migrations import, so its path and its column never change."""
 
-from __future__ import annotations
-
 from importlib import import_module
 from typing import Any, Final
 

@@ -13,8 +13,6 @@ when the node crashes in the step, and how a question gets its answer, is the sa
 simulation/network.py says which messages may be delivered, and node.py which timers may fire.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any, Generic, Protocol, TypeAlias, TypeVar
 

@@ -1,7 +1,5 @@
 """Maps as values: in messages, and inside other values."""
 
-from __future__ import annotations
-
 from typing import Any, Never, TypeVar
 
 K = TypeVar("K")

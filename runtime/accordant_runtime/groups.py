@@ -7,8 +7,6 @@ run as an ordinary service with the same code, which gets the calls with its own
 A *label* names what runs at one URL: `Directory` for a plain service, and `Store.a` for a group.
 """
 
-from __future__ import annotations
-
 import enum
 import re
 from collections.abc import Iterable, Mapping

@@ -9,8 +9,6 @@ the lowest setting). Binary and hexadecimal conversions have no such limit, so l
 those.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 INPUT_BITS: Final = 4096

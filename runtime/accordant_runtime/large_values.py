@@ -4,8 +4,6 @@ Encoding, checksumming and syncing 100 MB would stall a node for seconds, withou
 such values are stored in separate files (`storage/files.py`), and traces have their fingerprints.
 """
 
-from __future__ import annotations
-
 import dataclasses
 from collections.abc import Iterator
 from hashlib import sha256

@@ -5,8 +5,6 @@ a command line can print it; nothing else escapes. To load a module is to run it
 does not look like a generated one is refused before.
 """
 
-from __future__ import annotations
-
 import dataclasses
 import hashlib
 import importlib.util
@@ -245,7 +243,7 @@ def _declarations(module: Module) -> list[str]:
         known = all(
             link.order in ("any", "at most once", "fifo") for link in links(module).values()
         )
-    except (KeyError, TypeError):
+    except KeyError, TypeError:
         known = False
     problems = [] if known else ["`LINKS` has an entry that this runtime does not know"]
     bounds = time_bounds(module)

@@ -1,7 +1,5 @@
 """Who takes part: from a number of nodes for each role to a module's `Cluster`."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

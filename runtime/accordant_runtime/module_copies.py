@@ -4,8 +4,6 @@ A module that is both imported and loaded from its path exists twice, with disti
 have the same `SPEC_SHA256`, and their classes correspond by name.
 """
 
-from __future__ import annotations
-
 import dataclasses
 import enum
 import sys

@@ -1,7 +1,5 @@
 """A node as its driver sees it: the running code, what it made durable, and its timers."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any, TypeAlias
 

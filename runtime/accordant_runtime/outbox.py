@@ -7,8 +7,6 @@ application has taken it. Each has a number, which is greater than those before 
 when it is told again: that is how an application knows what it has seen.
 """
 
-from __future__ import annotations
-
 from collections import OrderedDict
 from collections.abc import Iterator, Mapping
 from typing import Final

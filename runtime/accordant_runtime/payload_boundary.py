@@ -4,8 +4,6 @@ A protocol holds packed values only (payloads.py). Whatever gives it an applicat
 gives an application its values, converts them here. A value without payloads is returned as it is.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from functools import lru_cache, partial
 from operator import is_

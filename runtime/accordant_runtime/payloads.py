@@ -13,8 +13,6 @@ uses a class that was registered or encoded in this process, or that an imported
 there is none, the result is a `Record`.
 """
 
-from __future__ import annotations
-
 import dataclasses
 import datetime
 import enum

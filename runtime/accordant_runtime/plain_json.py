@@ -16,8 +16,6 @@ ordered value is an integer. Decoding also accepts the positional form.
 | a map | an object if its keys are nodes, enum members or numbers; else an array of pairs |
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Callable, Iterable, Mapping

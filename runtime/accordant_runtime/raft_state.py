@@ -3,8 +3,6 @@
 A host reports what is read here to administrators, and knows nothing else about Raft.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Any
 

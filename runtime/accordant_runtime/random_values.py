@@ -1,7 +1,5 @@
 """Random values of a shape, from a source of random numbers that the caller seeds."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from itertools import product
 from random import Random

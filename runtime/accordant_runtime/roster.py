@@ -1,7 +1,5 @@
 """The nodes and parameters of a module's `Cluster`."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from accordant_common.errors import AccordantError

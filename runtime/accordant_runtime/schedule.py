@@ -61,8 +61,6 @@ In a schedule with mixed versions, a change of version is the request `Upgrade`,
 and a changed declaration of the old version has the suffix `_old`. The hash determines the mode.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace

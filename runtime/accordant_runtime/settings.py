@@ -3,8 +3,6 @@
 A step asks for a setting like for any answer, and the driver gives it. Nothing stores it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Hashable, Mapping
 from dataclasses import dataclass
 from random import Random

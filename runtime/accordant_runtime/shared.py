@@ -5,8 +5,6 @@ A function is held as data, a sequence that is cycled or a mapping, and is appli
 `{"entries": [[argument, value], …]}`; several arguments are a list.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, replace
 from typing import Any, Final

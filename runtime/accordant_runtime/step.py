@@ -7,8 +7,6 @@ duplication, reordering and partitions did to the nodes.
 In a module with clocks, `now` of a step is the node's clock in milliseconds; otherwise it is None.
 """
 
-from __future__ import annotations
-
 import re
 import traceback
 from collections.abc import Callable, Sequence

@@ -7,8 +7,6 @@ locks and queues are not reliable between threads either. So code that crosses t
 A program may be patched after it has imported this module, as by `gunicorn --preload`.
 """
 
-from __future__ import annotations
-
 import asyncio
 import atexit
 import concurrent.futures

@@ -20,8 +20,6 @@ refuses a module with a type that it does not know.
   variable, and the list of messages, requests and timers that it handles.
 """
 
-from __future__ import annotations
-
 import enum
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Importing the user's code, and saying where that has failed."""
 
-from __future__ import annotations
-
 import importlib
 import os
 import site

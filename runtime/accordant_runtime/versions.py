@@ -37,8 +37,6 @@ objects that do this for a driver:
 - `revert(…)`: The same for a rollback. `cluster` and `constants` are the new version's in both.
 """
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace

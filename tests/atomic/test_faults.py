@@ -147,7 +147,7 @@ def test_two_sweepers_beside_concurrent_transfers_and_crashes(bank, databases, s
                         committed.append(transaction.id)
             except OutcomeUnknown as error:
                 unknown.append(error.id)
-            except (Aborted, Unavailable, psycopg.OperationalError):
+            except Aborted, Unavailable, psycopg.OperationalError:
                 stopped.wait(0.05)
 
     def progress():

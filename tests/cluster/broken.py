@@ -1,7 +1,5 @@
 """Builds that are wrong on purpose, each in one way that torture has to notice."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """The fixtures, as a project has them that has installed this one."""
 
-from __future__ import annotations
-
 import pytest
 from accordant.pytest_plugin.fixtures import accordant, accordant_cluster, accordant_simulator
 

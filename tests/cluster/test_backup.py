@@ -1,7 +1,5 @@
 """Lost disks are noticed, and a backup brings back what there was, whoever starts first."""
 
-from __future__ import annotations
-
 import asyncio
 import shutil
 from contextlib import suppress

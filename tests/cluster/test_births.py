@@ -1,7 +1,5 @@
 """Nodes are forked from one process, and are processes of their own nevertheless."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import signal

@@ -1,7 +1,5 @@
 """What a test's cluster does is held to the model, unless the test says otherwise."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The clients that load a cluster."""
 
-from __future__ import annotations
-
 import asyncio
 from random import Random
 from typing import Any

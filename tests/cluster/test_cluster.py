@@ -1,7 +1,5 @@
 """Clusters of processes: faults, what is left, and what is told when something is wrong."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import random

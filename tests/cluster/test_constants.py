@@ -1,7 +1,5 @@
 """What `const` variables are given: the same on the simulator and on processes."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 from pathlib import Path

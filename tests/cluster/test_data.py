@@ -1,7 +1,5 @@
 """Specs with lists, nested values and unions on the simulator and on processes."""
 
-from __future__ import annotations
-
 import asyncio
 import shutil
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The commands, files and programs on the manual's pages about clusters work as shown."""
 
-from __future__ import annotations
-
 import json
 import re
 import shlex

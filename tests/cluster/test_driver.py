@@ -1,7 +1,5 @@
 """Test bodies that run on the simulator and on processes alike."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any
 

@@ -1,7 +1,5 @@
 """What the nemesis does to a cluster, and what becomes of a run in which a node dies by itself."""
 
-from __future__ import annotations
-
 import asyncio
 from dataclasses import replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The key-value service with full disks and rude clients, on processes."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import socket

@@ -1,7 +1,5 @@
 """Specs with integers on the simulator and on processes; each run is checked against the model."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Links, clocks and shared constants on local clusters, real and simulated, and under torture."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from pathlib import Path

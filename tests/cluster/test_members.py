@@ -1,7 +1,5 @@
 """Nodes of a local cluster join, leave and are replaced while it serves."""
 
-from __future__ import annotations
-
 import asyncio
 import shutil
 from pathlib import Path

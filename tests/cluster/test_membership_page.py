@@ -1,7 +1,5 @@
 """The hosts whose members the manual changes, as processes on the loopback."""
 
-from __future__ import annotations
-
 import json
 import re
 import subprocess

@@ -1,7 +1,5 @@
 """What is proved of outputs holds of processes that are killed between a commit and its outputs."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A node has at most one process, and the cluster knows it, whatever overlaps with its start."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import signal

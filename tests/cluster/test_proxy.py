@@ -1,7 +1,5 @@
 """Links that are held, released and reset, between two ends in this process."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager, suppress

@@ -1,7 +1,5 @@
 """What the generated Raft does for its users beyond what is proved: it goes on, and soon."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from random import Random
 from typing import Any

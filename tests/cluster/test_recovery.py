@@ -1,7 +1,5 @@
 """Backups over the network, and new clusters made of a backup or of one disk."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import shutil

@@ -1,7 +1,5 @@
 """A node whose disk is gone, with no copy, is back with what the others have, on processes."""
 
-from __future__ import annotations
-
 import asyncio
 import shutil
 from collections.abc import Iterable

@@ -1,7 +1,5 @@
 """A cluster that goes down and comes up on the same data goes on as the model lets it."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """Two restores of one cluster never keep serving beside each other."""
 
-from __future__ import annotations
-
 import shutil
 from pathlib import Path
 

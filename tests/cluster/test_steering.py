@@ -1,7 +1,5 @@
 """A test chooses the outcomes of picks and the faults of calls, on both kinds of cluster."""
 
-from __future__ import annotations
-
 import asyncio
 from dataclasses import astuple
 from itertools import count

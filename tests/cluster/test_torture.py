@@ -1,7 +1,5 @@
 """Torture finds nothing wrong with the service, and something wrong with every broken build."""
 
-from __future__ import annotations
-
 import asyncio
 from dataclasses import replace
 from functools import cache

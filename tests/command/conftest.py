@@ -1,7 +1,5 @@
 """Every test works in an empty directory, with the proofs that the tests share."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Running commands: in this process where that will do, in one of their own where it will not."""
 
-from __future__ import annotations
-
 import io
 import os
 import signal

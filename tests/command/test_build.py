@@ -1,7 +1,5 @@
 """`accordant build`: what is written, when, and what is not."""
 
-from __future__ import annotations
-
 import json
 import re
 from pathlib import Path

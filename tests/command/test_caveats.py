@@ -1,7 +1,5 @@
 """A module whose build has left something open says so wherever it runs."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from pathlib import Path

@@ -1,7 +1,5 @@
 """`accordant check-trace`: what it says, and its exit codes."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

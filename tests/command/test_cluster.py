@@ -1,7 +1,5 @@
 """`accordant cluster` and `accordant torture`, each in a process of its own."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os
@@ -391,7 +389,7 @@ def lives(pid: int) -> bool:
     """Whether there is a process that has not ended, whether or not anybody has asked for how."""
     try:
         return Path(f"/proc/{pid}/cmdline").read_bytes() != b""
-    except (FileNotFoundError, ProcessLookupError):
+    except FileNotFoundError, ProcessLookupError:
         return False
 
 

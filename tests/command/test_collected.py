@@ -1,7 +1,5 @@
 """`pytest --accordant`: specs as tests, in a pytest of their own."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from pathlib import Path

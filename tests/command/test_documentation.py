@@ -1,7 +1,5 @@
 """The manual matches the command line: its options and its example commands."""
 
-from __future__ import annotations
-
 import argparse
 import io
 import itertools

@@ -1,7 +1,5 @@
 """What the commands say of an execution that goes on for ever."""
 
-from __future__ import annotations
-
 import json
 import re
 from pathlib import Path

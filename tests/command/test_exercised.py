@@ -1,7 +1,5 @@
 """A model check passes only if the spec's code ran in it, and says how far it has looked."""
 
-from __future__ import annotations
-
 import json
 import shlex
 

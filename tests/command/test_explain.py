@@ -1,7 +1,5 @@
 """`accordant explain`, and that what it says of each diagnostic is so."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

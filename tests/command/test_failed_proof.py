@@ -1,7 +1,5 @@
 """The summary of a failed proof: one screen, one open step, and a command that works."""
 
-from __future__ import annotations
-
 import json
 import re
 import shlex

@@ -1,7 +1,5 @@
 """Found invariants beside a spec: they add to its claims, and change none."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

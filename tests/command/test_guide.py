@@ -1,7 +1,5 @@
 """`accordant guide`: it stays short, and its examples do what it says."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """`accordant infer`: what it prints can be written into the spec, and proves it."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

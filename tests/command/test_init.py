@@ -1,7 +1,5 @@
 """`accordant init` and `accordant fmt`: from an empty folder to a green test."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 import sys

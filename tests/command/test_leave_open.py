@@ -1,7 +1,5 @@
 """`build --leave-open` lets a named liveness claim stay undecided, and nothing else."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Instances with more opaque values than usual, which quorums of values and capacities need."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import accordant

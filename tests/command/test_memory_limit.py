@@ -1,7 +1,5 @@
 """A search that takes too much memory is stopped, and the run goes on with what it has."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from contextlib import suppress

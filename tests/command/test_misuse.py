@@ -1,7 +1,5 @@
 """Whatever is given to a command, the answer is a message and exit code 2, never a traceback."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Following the advice of a failed proof leads to a proof."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """A command that ends well has looked at something: else it says that it has not, and why."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """`verify --counterexamples`: each execution is another way to break a property."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """What only a process of its own can show: pipes, terminals, interrupts, and start-up."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import pty

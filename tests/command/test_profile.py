@@ -1,7 +1,5 @@
 """`verify --profile`: what the solver did, in numbers, and what is to be done about it."""
 
-from __future__ import annotations
-
 import json
 
 from accordant.describe.proofs.profile import profile_of

@@ -1,7 +1,5 @@
 """Reports for other tools: all commands that give verdicts write them, and they say the same."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """A quick round has one budget, and the next one repeats nothing that has failed."""
 
-from __future__ import annotations
-
 from collections import Counter
 
 import accordant

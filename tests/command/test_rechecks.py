@@ -1,7 +1,5 @@
 """The proof checker and the interpreter in `verify`, `check-proof` and `build`."""
 
-from __future__ import annotations
-
 import json
 import re
 import time

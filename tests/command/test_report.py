@@ -1,7 +1,5 @@
 """`--report`: the page of a run is there from the beginning, and says no more than is known."""
 
-from __future__ import annotations
-
 import json
 import re
 from pathlib import Path

@@ -1,7 +1,5 @@
 """`verify --save-outlines` never replaces what somebody has written."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any

@@ -1,7 +1,5 @@
 """A scenario that `step` saves is the path that was taken, or the file stays as it was."""
 
-from __future__ import annotations
-
 import io
 import json
 from pathlib import Path

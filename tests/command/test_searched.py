@@ -1,7 +1,5 @@
 """What is found in the model is what the code does: in fewer steps, or where no seed got to."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import replace
 from pathlib import Path

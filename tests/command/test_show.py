@@ -1,7 +1,5 @@
 """`accordant show`: the middle of the compiler as text."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.command.running import ROOT, run

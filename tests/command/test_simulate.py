@@ -1,7 +1,5 @@
 """`accordant simulate`: seeds, violations, and schedules."""
 
-from __future__ import annotations
-
 import json
 import os
 from pathlib import Path

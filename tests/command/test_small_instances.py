@@ -1,7 +1,5 @@
 """Small instances are searched before inference, and a report says if none was useful."""
 
-from __future__ import annotations
-
 import re
 
 import accordant

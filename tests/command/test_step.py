@@ -1,7 +1,5 @@
 """`accordant step`: what it offers, what it does with a line, and the scenario of a path."""
 
-from __future__ import annotations
-
 import io
 import random
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A phase that never looks at the clock still ends at the time limit, and never in a pass."""
 
-from __future__ import annotations
-
 import json
 import signal
 import subprocess

@@ -1,7 +1,5 @@
 """`accordant try-lemmas`: its verdicts are those of `verify`, and its errors have places."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

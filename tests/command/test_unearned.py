@@ -1,7 +1,5 @@
 """A model-checked claim passes only if something that could have violated it was checked."""
 
-from __future__ import annotations
-
 import json
 import re
 import shlex

@@ -1,7 +1,5 @@
 """`accordant verify`: verdicts, exit codes, options, and the cache."""
 
-from __future__ import annotations
-
 import json
 import re
 from contextlib import redirect_stderr, redirect_stdout

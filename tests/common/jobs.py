@@ -1,7 +1,5 @@
 """Jobs for tests. Processes import them, so they are of the standard library alone."""
 
-from __future__ import annotations
-
 import os
 import signal
 from collections.abc import Callable

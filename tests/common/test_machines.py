@@ -1,7 +1,5 @@
 """A Dask cluster of processes on this machine does what a command would do itself."""
 
-from __future__ import annotations
-
 import os
 import signal
 import socket

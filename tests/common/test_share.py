@@ -1,7 +1,5 @@
 """Pieces are handed to processes of this machine."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterator
 from contextlib import closing

@@ -1,7 +1,5 @@
 """Bugs planted in the recorded logs of etcd. Each returns the file and index of the wrong line."""
 
-from __future__ import annotations
-
 import json
 import re
 from pathlib import Path

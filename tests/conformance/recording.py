@@ -1,7 +1,5 @@
 """Logs of simulated runs, written as another program would write them."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import replace
 from functools import cache

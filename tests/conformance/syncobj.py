@@ -6,8 +6,6 @@ text; `event` maps it. This prints the table of docs/measurements.md for the ins
     python -m tests.conformance.syncobj
 """
 
-from __future__ import annotations
-
 import heapq
 import logging
 import random

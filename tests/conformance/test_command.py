@@ -1,7 +1,5 @@
 """`accordant check-trace` on logs: files, options, messages, and the manual's examples."""
 
-from __future__ import annotations
-
 import gzip
 import json
 import re

@@ -1,7 +1,5 @@
 """docs/protocols/etcd.md on logs of etcd 3.4.16, with planted bugs, and on a real cluster."""
 
-from __future__ import annotations
-
 import re
 import shlex
 import shutil

@@ -1,7 +1,5 @@
 """What the report says about a line that is not explained, and whether its advice works."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import accordant

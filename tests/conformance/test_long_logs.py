@@ -1,7 +1,5 @@
 """Long logs: explained lines and their states leave memory, and no verdict depends on that."""
 
-from __future__ import annotations
-
 import bz2
 import errno
 import gc

@@ -1,7 +1,5 @@
 """Values as plain JSON."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -1,7 +1,5 @@
 """Rotated, compressed and wrapped logs are read in order, and every other file is named."""
 
-from __future__ import annotations
-
 import bz2
 import gzip
 import json

@@ -1,7 +1,5 @@
 """Which logs are explained, which are rejected and where, and which stay unknown."""
 
-from __future__ import annotations
-
 import random
 from itertools import islice
 from pathlib import Path

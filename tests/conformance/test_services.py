@@ -1,7 +1,5 @@
 """Logs with lost steps, optional events, variables or a late start: what passes, and what not."""
 
-from __future__ import annotations
-
 import gc
 import json
 import re

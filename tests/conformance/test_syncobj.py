@@ -1,7 +1,5 @@
 """PySyncObj, a Raft library that was not written for Accordant, against a spec of its election."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import accordant

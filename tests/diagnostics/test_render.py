@@ -1,7 +1,5 @@
 """Diagnostics as text."""
 
-from __future__ import annotations
-
 import re
 
 from accordant.diagnostics import Code, Diagnostic, Diagnostics, Label, Severity, Source, Span

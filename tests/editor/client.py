@@ -1,7 +1,5 @@
 """An editor for tests: pygls' own client, which starts `accordant lsp` and keeps what is said."""
 
-from __future__ import annotations
-
 import asyncio
 import sys
 from collections.abc import AsyncIterator, Callable, Coroutine

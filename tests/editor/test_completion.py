@@ -1,7 +1,5 @@
 """What could stand at a place, in a text that is being written."""
 
-from __future__ import annotations
-
 import pytest
 from accordant.editor.analysis import analyse
 from accordant.editor.completion import complete

@@ -1,7 +1,5 @@
 """Hover and completion for unions."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Code actions: each kind of fix is applied as an editor would, and the result compiles."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 from unittest.mock import Mock

@@ -1,7 +1,5 @@
 """A text that takes long to analyse: what is told at once, and what is given up."""
 
-from __future__ import annotations
-
 import asyncio
 import threading
 

@@ -1,7 +1,5 @@
 """What names refer to, as the checker noted it: in every spec here, each name can be changed."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """A session with an editor, over standard input and output."""
 
-from __future__ import annotations
-
 import asyncio
 import subprocess
 import sys

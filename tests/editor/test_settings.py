@@ -1,7 +1,5 @@
 """What `editors/` has for editors fits the language."""
 
-from __future__ import annotations
-
 import json
 import re
 import runpy

@@ -1,7 +1,5 @@
 """Hover, completion and the outline for links, clocks, shared constants and objects."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Places in a text, as an editor and as the compiler counts them."""
 
-from __future__ import annotations
-
 from accordant.editor.text import Shift, Text
 from hypothesis import given
 from hypothesis import strategies as st

@@ -1,7 +1,5 @@
 """A spec with tasks, and an adapter that the test controls."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from functools import cache

@@ -1,7 +1,5 @@
 """Which context variables the user's code sees, and how an adapter's exception reaches it."""
 
-from __future__ import annotations
-
 import asyncio
 import decimal
 import pickle

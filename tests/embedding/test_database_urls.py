@@ -1,7 +1,5 @@
 """A node takes a database in the form that the application has it, and shares it with Alembic."""
 
-from __future__ import annotations
-
 import re
 import sqlite3
 from collections import deque

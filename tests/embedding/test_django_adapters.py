@@ -1,7 +1,5 @@
 """Adapters that use Django's ORM see their request's tenant, and return their connections."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Equal payloads are one key, and the rows of earlier releases stay reachable and apart."""
 
-from __future__ import annotations
-
 import asyncio
 import sqlite3
 from contextlib import closing, contextmanager

@@ -1,7 +1,5 @@
 """A node does not create again what it has used, so that a restore can bring it back."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 

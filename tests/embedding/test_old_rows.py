@@ -1,7 +1,5 @@
 """A node respells nothing before it knows whether its services have a row for each spelling."""
 
-from __future__ import annotations
-
 import asyncio
 from decimal import Decimal
 from pathlib import Path

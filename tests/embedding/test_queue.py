@@ -1,7 +1,5 @@
 """A request as a call: `queue=True`."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

@@ -1,7 +1,5 @@
 """Nodes inside real servers, which fork or replace threads by greenlets."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import signal

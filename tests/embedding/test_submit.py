@@ -1,7 +1,5 @@
 """Requests that are submitted in the application's transaction."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import sqlite3

@@ -1,7 +1,5 @@
 """Nodes without a name and a disk, in synchronous programs, and after a fork."""
 
-from __future__ import annotations
-
 import asyncio
 import subprocess
 import sys

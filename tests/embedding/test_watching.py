@@ -1,7 +1,5 @@
 """What operators see of tasks, and how a node stops."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import signal

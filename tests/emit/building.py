@@ -1,7 +1,5 @@
 """Compiling specs and loading what the emitter makes of them, in memory."""
 
-from __future__ import annotations
-
 import sys
 from functools import cache
 from pathlib import Path

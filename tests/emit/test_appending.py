@@ -1,7 +1,5 @@
 """A list variable is appended to in place, and is still an immutable tuple to its readers."""
 
-from __future__ import annotations
-
 import tracemalloc
 from pathlib import Path
 from typing import Any

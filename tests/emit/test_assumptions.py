@@ -1,7 +1,5 @@
 """A cluster that breaks what its spec assumes is refused, in the words of the spec."""
 
-from __future__ import annotations
-
 import re
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Modules are written whole or not at all."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """What the short forms compute."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from tests.emit.building import loaded

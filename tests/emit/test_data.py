@@ -1,7 +1,5 @@
 """Lists, nested values and unions in generated code."""
 
-from __future__ import annotations
-
 import copy
 import os
 import pickle

@@ -1,7 +1,5 @@
 """A small driver, to which accordant_runtime/contract.py points as an example."""
 
-from __future__ import annotations
-
 from accordant_runtime import load_module
 
 from tests.compiling import ROOT

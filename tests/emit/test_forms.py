@@ -1,7 +1,5 @@
 """Each form of statement does in Python what it means in the language."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Generated code computes with Python's unbounded integers."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

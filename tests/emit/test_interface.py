@@ -1,7 +1,5 @@
 """What a reviewer and a type checker see of a module."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Generated modules are formatted, typed and linted as they are written, and always the same."""
 
-from __future__ import annotations
-
 import os
 import re
 import subprocess

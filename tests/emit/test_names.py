@@ -1,7 +1,5 @@
 """Names of a spec that mean something else in Python."""
 
-from __future__ import annotations
-
 import ast
 import keyword
 

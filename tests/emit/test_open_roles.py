@@ -1,7 +1,5 @@
 """Which roles may gain and lose nodes, and the line that is blamed for the others."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The generated Paxos, driven by hand."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from tests.emit.building import loaded

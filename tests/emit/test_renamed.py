@@ -1,7 +1,5 @@
 """`build` names what it has renamed, and calling the wrong class points to the right one."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Functions and procedures stay functions and methods, and mean what they expand to."""
 
-from __future__ import annotations
-
 from accordant.emit.identity import spec_hash
 from accordant.model.text import show
 

@@ -1,7 +1,5 @@
 """Handlers keep to the subset of Python that validation/python/source.py describes."""
 
-from __future__ import annotations
-
 import ast
 
 import pytest

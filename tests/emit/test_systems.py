@@ -1,7 +1,5 @@
 """Generated code for links, clocks, quorums of a set and shared constants."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

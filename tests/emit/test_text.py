@@ -1,7 +1,5 @@
 """What a spec says stays inside quotes and comments, and says the same there."""
 
-from __future__ import annotations
-
 import ast
 import inspect
 

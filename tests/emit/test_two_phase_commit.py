@@ -1,7 +1,5 @@
 """The generated two-phase commit, driven by hand: questions, loops, recovery, restoring."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """From the text of a spec to everything that is made of it."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from accordant.diagnostics import Code, Source, SpecError

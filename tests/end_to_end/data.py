@@ -4,8 +4,6 @@ Most indexes in code stand behind a test of their range, so that runs go on; a f
 cut after a concatenation, or they would double with each step.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from tests.end_to_end.declarations import CASES, INT, Place, Role, Type, list_of, set_of

@@ -1,7 +1,5 @@
 """What random specs speak of: types, variables, messages and roles, drawn once a spec."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field, replace
 from random import Random
 

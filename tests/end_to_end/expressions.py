@@ -1,7 +1,5 @@
 """Random expressions and conditions of a type, over what a place can see."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import replace
 from functools import partial

@@ -10,8 +10,6 @@ Every spec is compiled and run beside its model, and the solver gets obligations
 refuted, then others. One in `--closely` also goes through all of `verify`.
 """
 
-from __future__ import annotations
-
 import argparse
 import gc
 import os

@@ -1,7 +1,5 @@
 """Runs of a random spec's code beside its model, and the proof obligations that they refute."""
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Mapping
 from dataclasses import dataclass, field
 from typing import Any

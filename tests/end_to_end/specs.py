@@ -6,8 +6,6 @@ writes only what it does not read. The protocols have no sense; that is the poin
 nobody who writes a sensible protocol would look.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from dataclasses import replace

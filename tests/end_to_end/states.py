@@ -1,7 +1,5 @@
 """Finite states of a model: where a run can start, and states of any kind."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from itertools import product
 from random import Random

@@ -1,7 +1,5 @@
 """Random links, clocks, quorums of a set, shared constants, and properties of steps and events."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Each step that the code of a random spec takes is a step of its model."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from itertools import islice
 from random import Random

@@ -1,7 +1,5 @@
 """First drafts of protocols with known bugs, written without regard for the language's limits."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import accordant

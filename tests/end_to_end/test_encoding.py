@@ -1,7 +1,5 @@
 """On states in which every function has its one value, the solver's encoding is the model."""
 
-from __future__ import annotations
-
 from itertools import islice, product
 from random import Random
 

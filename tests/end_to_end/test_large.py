@@ -1,7 +1,5 @@
 """Specs at the limits: many fields, long guards, loops within loops."""
 
-from __future__ import annotations
-
 import pytest
 from accordant.conformance import Monitor
 from accordant.diagnostics import SpecError

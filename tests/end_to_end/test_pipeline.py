@@ -4,8 +4,6 @@ Nothing on the way ends in an internal error, and no run breaks a property that 
 takes thousands of them.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from itertools import islice
 from random import Random

@@ -4,8 +4,6 @@ And what is refuted is false: counterexamples are computed again by the plain ev
 executions run on the model and on the code.
 """
 
-from __future__ import annotations
-
 from itertools import islice
 from random import Random
 

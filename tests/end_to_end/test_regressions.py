@@ -1,7 +1,5 @@
 """Mistakes that random specs have found, each as the smallest spec that showed it."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import accordant

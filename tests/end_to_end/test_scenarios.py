@@ -1,7 +1,5 @@
 """What the scenarios of the specs say can happen does, on the model and on the generated code."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Sums in loops, guards and subsets compute what Python does, in the code and in the model."""
 
-from __future__ import annotations
-
 from textwrap import indent
 
 import pytest

@@ -3,8 +3,6 @@
 Each waits at the first moment at which a crash does harm, and dies there (`die_once`).
 """
 
-from __future__ import annotations
-
 import asyncio
 import sqlite3
 import time

@@ -1,7 +1,5 @@
 """The manual's commands for the examples succeed, on smaller workloads."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Each example holds what it promises while it is killed, and notices when it does not hold."""
 
-from __future__ import annotations
-
 import asyncio
 import importlib.util
 import json

@@ -1,7 +1,5 @@
 """The job queue example as processes on each database, and its adapter on its payment server."""
 
-from __future__ import annotations
-
 import http.client
 import importlib.util
 import json

@@ -1,7 +1,5 @@
 """The Flask shop: its documented command, and gunicorn with kills and a restart."""
 
-from __future__ import annotations
-
 import json
 import os
 import shlex
@@ -125,7 +123,7 @@ def test_gunicorn_with_rollbacks_kills_and_a_restart(preload, tmp_path):
                 if status == 201:
                     acknowledged.add(str(number))
                 statuses.append(ask(port, "GET", "/orders/popular")[0])
-            except (OSError, HTTPException):
+            except OSError, HTTPException:
                 cut_off.append(number)
 
     def work_for(reads):

@@ -1,7 +1,5 @@
 """The FastAPI example as three processes, of which the elected one is killed."""
 
-from __future__ import annotations
-
 import http.client
 import importlib.util
 import json

@@ -1,7 +1,5 @@
 """`--itf`: executions in the Informal Trace Format."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from typing import Any

@@ -3,8 +3,6 @@
 After a change to one, run `python -m benchmarks.export tla2tools.jar` before updating it.
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 import os

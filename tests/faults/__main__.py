@@ -7,8 +7,6 @@ As a control, these tests must then pass without the faults. A NAME is that of a
 in this folder, and may have wildcards. The exit code is 1 unless every fault is caught.
 """
 
-from __future__ import annotations
-
 import argparse
 import sys
 import tempfile

@@ -1,7 +1,5 @@
 """The faults in this folder's TOML files, and how they are put into a copy of the checkout."""
 
-from __future__ import annotations
-
 import tomllib
 from collections.abc import Iterator
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """Runs tests in a copy of the checkout, with or without a fault."""
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

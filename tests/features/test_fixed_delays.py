@@ -1,7 +1,5 @@
 """A timer's delay can be one number, and a constant can stand for a number."""
 
-from __future__ import annotations
-
 import pytest
 from accordant.diagnostics import Diagnostics, Source
 from accordant.interpreter import Machine

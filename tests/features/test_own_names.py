@@ -1,7 +1,5 @@
 """A spec can use every name that the reference does not reserve, also those of the compiler."""
 
-from __future__ import annotations
-
 import re
 
 import accordant

@@ -1,7 +1,5 @@
 """A role without declared states, or a service, can have a variable called `state`."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any

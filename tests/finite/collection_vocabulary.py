@@ -1,7 +1,5 @@
 """The vocabulary with lists and maps, nested and with variants; guarded random terms over it."""
 
-from __future__ import annotations
-
 import random
 
 from accordant.finite.domains.collections import with_ranges

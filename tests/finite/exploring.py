@@ -1,7 +1,5 @@
 """Naive enumeration of the reachable states: the oracle for the other searches."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 

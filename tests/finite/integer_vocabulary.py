@@ -1,7 +1,5 @@
 """The vocabulary with integers: stored, in rows and as keys; and guarded random terms over it."""
 
-from __future__ import annotations
-
 import random
 from itertools import product
 

@@ -1,7 +1,5 @@
 """Random actions over the vocabulary, and what they mean by the plain evaluator."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Mapping
 from itertools import product

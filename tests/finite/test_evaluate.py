@@ -1,7 +1,5 @@
 """The two evaluators: the plain one against the definition, the quick one against the plain."""
 
-from __future__ import annotations
-
 from random import Random
 
 import pytest

@@ -1,7 +1,5 @@
 """Each quantifier that the checker accepts is evaluated over all values that matter."""
 
-from __future__ import annotations
-
 import pytest
 from accordant.diagnostics import SpecError
 from accordant.finite.evaluate import evaluate

@@ -1,7 +1,5 @@
 """Incremental evaluation of random formulas agrees with their full evaluation."""
 
-from __future__ import annotations
-
 from random import Random
 
 import pytest

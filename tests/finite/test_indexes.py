@@ -1,7 +1,5 @@
 """Indexes follow the rows they are asked about."""
 
-from __future__ import annotations
-
 from random import Random
 
 from accordant.finite.fast.indexes import FunctionIndex, RelationIndex

@@ -1,7 +1,5 @@
 """Mutable rows and states agree with immutable ones."""
 
-from __future__ import annotations
-
 from random import Random
 
 import pytest

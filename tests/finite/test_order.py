@@ -1,7 +1,5 @@
 """An implicit order behaves like the set of its pairs."""
 
-from __future__ import annotations
-
 from itertools import combinations
 
 from accordant.finite.domains.order import Order, OrderTable

@@ -1,7 +1,5 @@
 """Guards that mention their own variable, and bounds that map entries make unnecessary."""
 
-from __future__ import annotations
-
 import pytest
 from accordant.deadline import Deadline
 from accordant.finite.evaluate import evaluate

@@ -1,7 +1,5 @@
 """Unit propagation keeps the value of a formula."""
 
-from __future__ import annotations
-
 from random import Random
 
 from accordant.finite.evaluate import assignments, evaluate

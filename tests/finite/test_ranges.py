@@ -1,7 +1,5 @@
 """The ranges of lists and maps, and evaluation that does not go through them."""
 
-from __future__ import annotations
-
 import pickle
 import sys
 from itertools import product

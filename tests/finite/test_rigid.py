@@ -1,7 +1,5 @@
 """Thresholds in numbers, and the standard meaning of rigid symbols."""
 
-from __future__ import annotations
-
 import pytest
 from accordant.finite.domains.quorums import (
     evaluate_condition,

@@ -1,7 +1,5 @@
 """A slice is enough: whatever the rest of the state is, the step violates the claim."""
 
-from __future__ import annotations
-
 import random
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """The models of the shipped specs: compiled stepping against the definition, and progress."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 from functools import cache
 from itertools import product

@@ -1,7 +1,5 @@
 """Compiled guards and updates against trying everything and recomputing everything."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from random import Random
 from typing import Never

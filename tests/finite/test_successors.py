@@ -1,7 +1,5 @@
 """Stepping and exploring the example models."""
 
-from __future__ import annotations
-
 from random import Random
 
 import pytest

@@ -1,7 +1,5 @@
 """A vocabulary with one symbol of every kind, and random terms and structures over it."""
 
-from __future__ import annotations
-
 import random
 from itertools import product
 

@@ -1,7 +1,5 @@
 """The wrong twins, and clusters in which the simulator meets what is wrong with them soon."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 from functools import cache

@@ -1,7 +1,5 @@
 """Whatever `simulate` finds with its defaults, `verify` finds too, without a scenario's help."""
 
-from __future__ import annotations
-
 import accordant
 import pytest
 

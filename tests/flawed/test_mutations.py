@@ -1,7 +1,5 @@
 """Mutants of specs are generated correctly, and mutations.toml explains the survivors."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from pathlib import Path
 

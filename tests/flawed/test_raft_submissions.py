@@ -1,7 +1,5 @@
 """Each of Raft's claims about submissions is violated after a small change to its code."""
 
-from __future__ import annotations
-
 import pytest
 from accordant.modelcheck.scenarios.check import decide
 from accordant.verdict import Reachable

@@ -1,7 +1,5 @@
 """Each wrong twin is refuted by an execution, and that execution runs on its own code."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

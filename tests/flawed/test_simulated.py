@@ -4,8 +4,6 @@ The same clusters of the correct specs are clean under the same faults. Only saf
 wrong here: an invariant of a wrong protocol often fails long before anybody would notice.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -5,8 +5,6 @@ properties are clauses over these that hold in all sampled states, or in all but
 the larger part of the work, so `FAMILY` consecutive seeds share a draft and differ in the rest.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager, suppress
@@ -71,7 +69,7 @@ class Crash(Exception):
 def _blaming(text: str) -> Iterator[None]:
     try:
         yield
-    except (SpecError, TimeoutError):
+    except SpecError, TimeoutError:
         raise
     except Exception as error:
         raise Crash(text) from error
@@ -113,7 +111,7 @@ def family(number: int) -> Family:
             formulas = [*atoms, *steps]
             claims = [f"safety s{n}: {_closed(draft, text)}" for n, text in enumerate(formulas)]
             spec = compiled(draft.text(claims))
-        except (Stuck, SpecError):
+        except Stuck, SpecError:
             continue
         with _blaming(spec.source.text):
             return _sampled(draft, spec, formulas, len(atoms), number)
@@ -186,7 +184,7 @@ def case(seed: int) -> Case:
             first, second = compiled(old, "old.accord"), compiled(new, "new.accord")
             with _blaming(f"# {kind}\n{old}# ---\n{new}"):
                 return Case(seed, kind, (first, second), compose([first], second, kind))
-        except (Stuck, SpecError):
+        except Stuck, SpecError:
             if attempt > 20:
                 raise
     raise AssertionError

@@ -1,7 +1,5 @@
 """The command line that the fuzzers share."""
 
-from __future__ import annotations
-
 import argparse
 import gc
 import sys

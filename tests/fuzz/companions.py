@@ -10,8 +10,6 @@
 | `Upgrades` | the evaluator, the interpreter, the prover and the checker agree, as in `run` |
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Random specs with one constant of any type, which a role or a service takes apart and keeps."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from itertools import count
 from random import Random

@@ -1,7 +1,5 @@
 """The specs of `liveness`, with questions, picks and the other statements in their handlers."""
 
-from __future__ import annotations
-
 import re
 from collections import defaultdict
 from collections.abc import Iterator

@@ -13,8 +13,6 @@ gets all three. About a third of the seeds also get one of `companions`, which h
 scenarios, `possible`, safety properties, objects and upgrades.
 """
 
-from __future__ import annotations
-
 import dataclasses
 import traceback
 from collections import Counter

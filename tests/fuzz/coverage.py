@@ -6,8 +6,6 @@ A construct is a rule of the grammar, a symbol in one of its alternatives, or a 
 The exit code is 1 if no seed has one of them.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator
 from functools import partial

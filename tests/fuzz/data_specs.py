@@ -3,8 +3,6 @@
 Their integers stay as small as those of `service_specs`.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from tests.fuzz.service_specs import Place, ServiceSpec, Stuck, indented

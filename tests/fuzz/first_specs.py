@@ -1,7 +1,5 @@
 """Random specs with services whose operations and handlers choose rows with `first`."""
 
-from __future__ import annotations
-
 from tests.fuzz.data_specs import DataSpec
 
 

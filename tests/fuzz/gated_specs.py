@@ -4,8 +4,6 @@ One event of the chain leads to a *gate*: a deadline, a call or the like, which 
 before the chain goes on. Each gate comes with the steps that prove this, and is sometimes broken.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from dataclasses import dataclass

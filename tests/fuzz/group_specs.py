@@ -1,7 +1,5 @@
 """Random specs whose services have an instance for each group."""
 
-from __future__ import annotations
-
 import re
 
 from accordant.describe.counterexamples.scenario import scenario_text

@@ -4,8 +4,6 @@ Each has the request `Go` and the claim `e`. It comes with the goals that are `d
 its generated code, and with sequences of `inputs`: functions of the module and a number.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from random import Random

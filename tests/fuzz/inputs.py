@@ -9,8 +9,6 @@ although no run is stuck, unless the spec has a `pick`, of which code makes only
 is a finding too. The exit code is 1 if there is one.
 """
 
-from __future__ import annotations
-
 import traceback
 from collections import Counter
 from dataclasses import dataclass

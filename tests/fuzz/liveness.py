@@ -9,8 +9,6 @@ model checker refutes is a finding, and so is an exception. The exit code is 1 i
 Effort is limited in solver steps and in states, so a seed has the same outcome on a busy machine.
 """
 
-from __future__ import annotations
-
 import dataclasses
 import traceback
 from collections import Counter, defaultdict

@@ -6,8 +6,6 @@ A seed edits one of the proved specs of `test_assumptions.py` at random, and kee
 that still holds and the model checker refutes the claim, this is a finding, and the exit code is 1.
 """
 
-from __future__ import annotations
-
 import re
 import traceback
 from collections import Counter

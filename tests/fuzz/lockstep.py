@@ -1,7 +1,5 @@
 """Takes an execution of the model in the interpreter, and compares variables and claims."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from collections.abc import Iterator, Sequence, Set

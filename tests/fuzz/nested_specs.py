@@ -9,8 +9,6 @@ and the model then take random executions of it in lockstep.
 The exit code is 1 if there is a finding.
 """
 
-from __future__ import annotations
-
 import sys
 import traceback
 from collections import Counter

@@ -1,7 +1,5 @@
 """Compares what the engines say of one case."""
 
-from __future__ import annotations
-
 import tempfile
 import time
 import traceback

@@ -3,8 +3,6 @@
 Most hold at their line, since a walk takes no step in which one does not.
 """
 
-from __future__ import annotations
-
 from random import Random
 
 from tests.fuzz.service_specs import Place, ServiceSpec, Stuck

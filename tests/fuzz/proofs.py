@@ -3,8 +3,6 @@
 Effort is limited in attempts and solver steps, so a seed has the same outcome on a busy machine.
 """
 
-from __future__ import annotations
-
 import math
 from collections import Counter
 from collections.abc import Collection, Iterator

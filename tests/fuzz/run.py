@@ -7,8 +7,6 @@ a run can be resumed. The exit code is 1 if there is a finding. Without a file n
 `python -m tests.fuzz.run SEED 1` reproduces a finding.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import re

@@ -3,8 +3,6 @@
 The interpreter follows every way to take the steps, so it also knows what cannot hold after them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from itertools import count, islice, product
 from random import Random

@@ -292,7 +292,7 @@ def main(first, count, kind="sqlite"):
             try:
                 form = FORMS[seed % len(FORMS)]
                 counts.update(examine(seed, Path(directory), kind, form, proves=True))
-            except (Exception, pytest.fail.Exception):
+            except Exception, pytest.fail.Exception:
                 logging.exception("seed %d", seed)
                 counts["findings"] += 1
     print(dict(counts))

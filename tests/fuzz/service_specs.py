@@ -4,8 +4,6 @@ Integers stay between -2 and 2, counters below 4, and lists have at most two ele
 small instance has every value that an execution can compute.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterator
 from contextlib import suppress

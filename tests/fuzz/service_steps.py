@@ -5,8 +5,6 @@ either side must have an equal one on the other. So an execution that the model 
 is one that only the model has.
 """
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from functools import partial

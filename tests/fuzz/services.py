@@ -19,8 +19,6 @@ With `--settings` their roles read settings.
 The exit code is 1 if there is a finding.
 """
 
-from __future__ import annotations
-
 import argparse
 import gc
 import re

@@ -1,7 +1,5 @@
 """Random specs with services whose roles read settings, in values and in delays."""
 
-from __future__ import annotations
-
 from tests.fuzz.service_specs import ServiceSpec
 
 _DECLARATIONS = "setting level: -1 to 1 default 0\nsetting pause: 5 to 20 default 10\n"

@@ -4,8 +4,6 @@ The specs of `tests/end_to_end` use most of the language at once, and take longe
 these take to go through all engines. Here each spec has only a few features.
 """
 
-from __future__ import annotations
-
 import re
 from dataclasses import replace
 from functools import partial

@@ -1,7 +1,5 @@
 """Random expressions and conditions, typed by construction."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, replace

@@ -1,7 +1,5 @@
 """The three checks of liveness agree on random specs, and the comparison notices if they do not."""
 
-from __future__ import annotations
-
 from collections import Counter
 
 import pytest

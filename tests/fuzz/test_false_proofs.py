@@ -1,7 +1,5 @@
 """The engines agree on tiny random specs, and the comparison notices when one is wrong."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from unittest.mock import patch
 

@@ -1,7 +1,5 @@
 """Model-checked liveness agrees with the simulator where inputs never run out."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.fuzz.inputs import examine

@@ -1,7 +1,5 @@
 """No liveness claim is both proved and refuted, and the comparison notices a wrong proof rule."""
 
-from __future__ import annotations
-
 from collections import Counter
 
 import pytest

@@ -1,7 +1,5 @@
 """Every statement can stand in every block, and a `try` passes its names on."""
 
-from __future__ import annotations
-
 import re
 from importlib.resources import files
 

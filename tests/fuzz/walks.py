@@ -1,7 +1,5 @@
 """Short random executions of a model, and what the reference evaluator says of their states."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 from itertools import islice

@@ -1,7 +1,5 @@
 """Histories made for tests: random small ones, large linearizable ones, and all orders tried."""
 
-from __future__ import annotations
-
 import heapq
 import random
 from collections.abc import Hashable, Sequence

@@ -1,7 +1,5 @@
 """The model of the key-value store answers what the service does."""
 
-from __future__ import annotations
-
 import pytest
 from accordant_runtime.history.model import NOT_A_NUMBER, KeyValue
 from accordant_runtime.kv.commands import COMMANDS, OVERFLOW

@@ -1,7 +1,5 @@
 """Applications for tests."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import sys

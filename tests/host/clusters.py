@@ -1,7 +1,5 @@
 """Clusters of hosts in this process, on free ports of the loopback."""
 
-from __future__ import annotations
-
 import socket
 from collections.abc import AsyncIterator, Callable, Mapping
 from contextlib import AsyncExitStack, asynccontextmanager

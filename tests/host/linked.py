@@ -1,7 +1,5 @@
 """Hosts in this process that can be killed and restarted one by one."""
 
-from __future__ import annotations
-
 import asyncio
 import io
 import json

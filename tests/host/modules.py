@@ -1,7 +1,5 @@
 """The generated modules that tests run."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any, Final
 

@@ -4,8 +4,6 @@ One whose module has been changed, and still says that it was built of the same 
 node: its certificate and its hello are in order, and what it sends is not.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

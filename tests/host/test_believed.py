@@ -1,7 +1,5 @@
 """What a node believes of others: no more than the proof lets them say. On real processes."""
 
-from __future__ import annotations
-
 import shutil
 from contextlib import AbstractContextManager
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """A lease runs out while the machine is suspended, which the clock of the event loop leaves out."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Cluster files are read back as written, and each mistake in one is told."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Certificates are renewed and reloaded, their expiry is announced, and a rejection is reported."""
 
-from __future__ import annotations
-
 import asyncio
 import shutil
 import ssl

@@ -1,7 +1,5 @@
 """Two clusters with the same node names neither mix nor stop each other."""
 
-from __future__ import annotations
-
 import asyncio
 import shutil
 from collections.abc import Awaitable, Callable

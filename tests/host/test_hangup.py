@@ -1,7 +1,5 @@
 """A SIGHUP that arrives while a node starts is acted on when the node runs."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 import threading

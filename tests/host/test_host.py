@@ -1,7 +1,5 @@
 """What a node does with what arrives: together, once to the disk, and only then out."""
 
-from __future__ import annotations
-
 import asyncio
 import io
 import json

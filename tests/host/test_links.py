@@ -1,7 +1,5 @@
 """Fifo and reliable messages arrive once and in order, through crashes and broken connections."""
 
-from __future__ import annotations
-
 import asyncio
 import functools
 import inspect

@@ -1,7 +1,5 @@
 """Nodes with files of their own join, move and leave; nobody else is restarted."""
 
-from __future__ import annotations
-
 import asyncio
 import shutil
 from collections.abc import Awaitable, Callable

@@ -1,7 +1,5 @@
 """Every generated module runs as a real cluster: sockets, disks, timers, a random workload."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 from random import Random

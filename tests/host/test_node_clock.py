@@ -1,7 +1,5 @@
 """`now` continues across restarts and reboots, timers keep to it, and peers check its rate."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import time

@@ -1,7 +1,5 @@
 """Outputs: stored with their step, and told until the application has taken them."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 from typing import Any

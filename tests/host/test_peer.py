@@ -1,7 +1,5 @@
 """What goes to a peer first, what waits, and what is lost."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from typing import Any, cast
 

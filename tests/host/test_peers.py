@@ -1,7 +1,5 @@
 """What comes on a connection that should not: it ends that connection, and nothing else."""
 
-from __future__ import annotations
-
 import asyncio
 import io
 import json

@@ -1,7 +1,5 @@
 """Nodes as processes: signals, exit codes, and what SIGKILL leaves."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

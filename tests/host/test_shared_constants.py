@@ -1,7 +1,5 @@
 """Shared constants come from the cluster file, and are equal on all nodes for ever."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A node goes on while a large value is written, and its step comes when that is durable."""
 
-from __future__ import annotations
-
 import asyncio
 import threading
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """The log says who leads: a line for a new state, and not more than one a second."""
 
-from __future__ import annotations
-
 import asyncio
 import enum
 from types import SimpleNamespace

@@ -1,7 +1,5 @@
 """What Prometheus is told."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Timers fire when the last arming says, on a clock that the test moves."""
 
-from __future__ import annotations
-
 import asyncio
 import heapq
 from collections.abc import Callable

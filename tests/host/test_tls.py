@@ -1,7 +1,5 @@
 """With TLS nodes know each other by certificate, and whoever has none, or another's, is refused."""
 
-from __future__ import annotations
-
 import asyncio
 import shutil
 import ssl

@@ -1,7 +1,5 @@
 """Reads traces by the rules of host/monitoring/trace.py, and takes their steps again."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from typing import Any

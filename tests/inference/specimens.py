@@ -1,7 +1,5 @@
 """A small spec that needs invariants, without them."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Sequence
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Counterexamples to induction in a small instance."""
 
-from __future__ import annotations
-
 import pytest
 from accordant.deadline import Deadline
 from accordant.finite.evaluate import evaluate

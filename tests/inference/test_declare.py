@@ -1,7 +1,5 @@
 """Inferred invariants as text: it means what the lemmas mean, and is readable."""
 
-from __future__ import annotations
-
 from math import inf
 
 import pytest

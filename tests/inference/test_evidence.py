@@ -1,7 +1,5 @@
 """The sampled states on which a search tests its lemmas."""
 
-from __future__ import annotations
-
 import pytest
 from accordant.inference.atoms.atom import Atom
 from accordant.inference.atoms.vocabulary import vocabulary

@@ -1,7 +1,5 @@
 """Explanations: with and without a C compiler they hold in all states that are known."""
 
-from __future__ import annotations
-
 from array import array
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Invariants are found from the safety property alone, and the ordinary verifier proves them."""
 
-from __future__ import annotations
-
 import pytest
 from accordant.deadline import OutOfTime
 from accordant.inference.find import Found, Options, find

@@ -1,7 +1,5 @@
 """Inductiveness for all sizes, and the counterexample that shows what a proof lacks."""
 
-from __future__ import annotations
-
 from accordant.deadline import Deadline
 from accordant.finite.evaluate import evaluate
 from accordant.finite.steps.successors import machine

@@ -1,7 +1,5 @@
 """What belongs to one transaction has nothing to do with another, but two votes do."""
 
-from __future__ import annotations
-
 from accordant.diagnostics import Source
 from accordant.frontend import compile_source
 from accordant.inference.atoms.vocabulary import vocabulary

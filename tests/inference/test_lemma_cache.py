@@ -1,7 +1,5 @@
 """The lemmas of one search are the first candidates of the next."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

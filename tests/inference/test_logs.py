@@ -1,7 +1,5 @@
 """An election and a log: the bounded language, and protocols that are proved in it."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from functools import cache
 

@@ -1,7 +1,5 @@
 """What all members of a quorum have in common, said of one node."""
 
-from __future__ import annotations
-
 from accordant.inference.atoms.members import Members
 from accordant.inference.atoms.vocabulary import vocabulary
 from accordant.inference.lemma import Lemma, Part

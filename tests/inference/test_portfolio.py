@@ -1,7 +1,5 @@
 """The portfolio: further searches with other seeds run in parallel."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 import pytest

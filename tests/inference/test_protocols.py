@@ -1,7 +1,5 @@
 """Model-written protocols with no invariant: each is proved from its `safety` alone."""
 
-from __future__ import annotations
-
 import pytest
 from accordant.pipeline.proof.declarations import extended
 

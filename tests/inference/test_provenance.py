@@ -1,7 +1,5 @@
 """Provenance lemmas, which are mined from the samples before the search."""
 
-from __future__ import annotations
-
 from itertools import product
 
 from accordant.inference.atoms.entailment import entails

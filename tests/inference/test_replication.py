@@ -1,7 +1,5 @@
 """Inference for protocols with an election and a log that is a list."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Random executions: their states can be reached, and the rare ones are among them."""
 
-from __future__ import annotations
-
 import pytest
 from accordant.finite.steps.successors import machine
 from accordant.inference.sampling import sizes

@@ -1,7 +1,5 @@
 """The search for lemmas recovers from too small an instance, and from dropped lemmas."""
 
-from __future__ import annotations
-
 import pytest
 from accordant.deadline import Deadline
 from accordant.inference.atoms.vocabulary import vocabulary

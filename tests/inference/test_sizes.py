@@ -1,7 +1,5 @@
 """The instance of the search shows what depends on who is in a quorum."""
 
-from __future__ import annotations
-
 import pytest
 from accordant.diagnostics import Source
 from accordant.frontend import compile_source

@@ -1,7 +1,5 @@
 """What one source has reached refutes the lemmas of the others."""
 
-from __future__ import annotations
-
 from accordant.deadline import Deadline
 from accordant.inference.atoms.vocabulary import vocabulary
 from accordant.inference.lemma import Lemma, Part

@@ -1,7 +1,5 @@
 """Truth tables of atoms on samples are the same with and without a C compiler."""
 
-from __future__ import annotations
-
 from itertools import product
 
 import pytest

@@ -1,7 +1,5 @@
 """The vocabulary: every lemma over its atoms is printed as a declaration that compiles."""
 
-from __future__ import annotations
-
 import pytest
 from accordant.deadline import Deadline
 from accordant.inference.atoms.facts import Facts

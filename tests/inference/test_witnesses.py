@@ -1,7 +1,5 @@
 """Claims that conclude that a witness exists are proved from `safety` alone."""
 
-from __future__ import annotations
-
 import accordant
 import pytest
 from accordant.inference.atoms.vocabulary import vocabulary

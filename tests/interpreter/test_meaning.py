@@ -1,7 +1,5 @@
 """Small specs with a known verdict, on which the interpreter and the compiler must agree."""
 
-from __future__ import annotations
-
 import pytest
 from accordant.diagnostics import Source
 from accordant.frontend import compile_source

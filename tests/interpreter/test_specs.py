@@ -1,7 +1,5 @@
 """Random executions of the bundled specs, and of those that were once proved wrongly."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """redis-py's clients, without its types, which say of most replies that they may be awaitable."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import redis

@@ -1,7 +1,5 @@
 """Three nodes with the service, in a thread of their own, so that any client can talk to them."""
 
-from __future__ import annotations
-
 import asyncio
 import socket
 import threading

@@ -1,7 +1,5 @@
 """The service without a cluster: sessions over one state machine, fed through the real batches."""
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Mapping, Sequence
 

@@ -4,8 +4,6 @@ Nothing in them may have an answer that two correct servers give differently: no
 in the middle of a scan, and expiries far from now.
 """
 
-from __future__ import annotations
-
 from typing import TypeAlias
 
 from hypothesis import strategies as st

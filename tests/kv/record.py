@@ -1,7 +1,5 @@
 """Records what a real redis-server answers: `python -m tests.kv.record` writes recording.jsonl."""
 
-from __future__ import annotations
-
 import json
 import sys
 import warnings

@@ -1,7 +1,5 @@
 """A real redis-server to compare with, where there is one."""
 
-from __future__ import annotations
-
 import shutil
 import socket
 import subprocess

@@ -1,7 +1,5 @@
 """Replies as bytes: where one ends, and what of it may differ between two servers."""
 
-from __future__ import annotations
-
 import re
 
 _NESTED = {ord("*"): 1, ord("~"): 1, ord(">"): 1, ord("%"): 2}

@@ -1,7 +1,5 @@
 """The service on a scripted node, with a client whose connection is a list of bytes."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Coroutine
 from io import StringIO

@@ -1,7 +1,5 @@
 """The comparison: what it counts as an answer, and that it runs as far as things are installed."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from pathlib import Path

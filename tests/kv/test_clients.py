@@ -1,7 +1,5 @@
 """How clients are let in, and how they part."""
 
-from __future__ import annotations
-
 import json
 import resource
 from io import StringIO

@@ -1,7 +1,5 @@
 """One wrong clock, or any few of many, must not get into the log."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from io import StringIO

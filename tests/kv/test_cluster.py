@@ -1,7 +1,5 @@
 """Real clients against three real nodes, in one process."""
 
-from __future__ import annotations
-
 import asyncio
 import shutil
 import subprocess

@@ -1,7 +1,5 @@
 """Sixteen databases, as Redis has them, in the log and in images too."""
 
-from __future__ import annotations
-
 import pytest
 from accordant_runtime.kv.snapshot_format import read, write
 

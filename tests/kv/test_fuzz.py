@@ -1,7 +1,5 @@
 """Bytes that are no requests, on the port for clients: nothing stops, and nothing is left over."""
 
-from __future__ import annotations
-
 import asyncio
 import socket
 import struct

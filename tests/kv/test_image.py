@@ -1,7 +1,5 @@
 """A machine that goes on from its image is the machine that it was, whatever changed meanwhile."""
 
-from __future__ import annotations
-
 from itertools import islice
 
 import pytest

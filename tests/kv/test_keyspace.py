@@ -1,7 +1,5 @@
 """Keys: expiry by the log's time, scans beside changes, versions, patterns."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

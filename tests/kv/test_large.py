@@ -1,7 +1,5 @@
 """A large state: the log is shortened, and writes go on meanwhile."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 

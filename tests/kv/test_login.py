@@ -1,7 +1,5 @@
 """What clients may send before they have given the password: what a login needs, as in Redis."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.kv.engine import request

@@ -1,7 +1,5 @@
 """Each batch is applied once, whatever is sent again, and all replicas come to the same."""
 
-from __future__ import annotations
-
 import dataclasses
 
 import pytest

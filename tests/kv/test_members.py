@@ -1,7 +1,5 @@
 """A node that is not a member refuses its clients at once, and the leader takes nothing from it."""
 
-from __future__ import annotations
-
 from accordant_runtime.replicated.log.batch import Header, pack
 
 from tests.kv.scripted import Case, run

@@ -1,7 +1,5 @@
 """Moving a store: to a new cluster, to a new disk, and back from copies of all disks."""
 
-from __future__ import annotations
-
 import shutil
 from pathlib import Path
 

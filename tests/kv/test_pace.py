@@ -1,7 +1,5 @@
 """Batches wait for clients that come back at once, and soon no longer for those that don't."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from types import SimpleNamespace
 from typing import Any, cast

@@ -1,7 +1,5 @@
 """A large state goes in files: written, read, and got from another node, while the keys change."""
 
-from __future__ import annotations
-
 import asyncio
 import shutil
 from collections import namedtuple

@@ -1,7 +1,5 @@
 """A store with a password gives its data to nobody without it, on any of its ports."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

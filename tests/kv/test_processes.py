@@ -1,7 +1,5 @@
 """The service as processes: killed for good, and cut off, while clients go on."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Membership and leadership changes that have broken other systems, on real processes."""
 
-from __future__ import annotations
-
 import asyncio
 import itertools
 import os

@@ -1,7 +1,5 @@
 """Requests in pieces of any size, requests that are too large or wrong, and replies."""
 
-from __future__ import annotations
-
 import pytest
 from accordant_runtime.kv.resp import (
     NO_ARRAY,

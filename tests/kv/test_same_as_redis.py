@@ -4,8 +4,6 @@ Where no redis-server is installed, the recording of one is what they are compar
 (`python -m tests.kv.record` makes it anew).
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from pathlib import Path

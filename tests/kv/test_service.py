@@ -1,7 +1,5 @@
 """What the service does about leaders that go, refuse, or do not answer, on a scripted node."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import cast
 

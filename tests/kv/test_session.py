@@ -1,7 +1,5 @@
 """What one client may do: log in, change the protocol, queue a transaction; and what it may not."""
 
-from __future__ import annotations
-
 from collections import deque
 
 import pytest

@@ -1,7 +1,5 @@
 """A server whose disk was lost goes on with the newest log of the others, and nothing is lost."""
 
-from __future__ import annotations
-
 import asyncio
 from random import Random
 from typing import Any

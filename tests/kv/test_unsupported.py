@@ -1,7 +1,5 @@
 """A command that Redis has and the store lacks is not answered like a typo."""
 
-from __future__ import annotations
-
 import pytest
 from accordant_runtime.kv.commands import COMMANDS
 from accordant_runtime.kv.local import LOCAL

@@ -3,8 +3,6 @@
 A meaning raises `IndexError` where a value is undefined.
 """
 
-from __future__ import annotations
-
 import operator
 from itertools import count
 

@@ -1,7 +1,5 @@
 """In a formula, a comparison of counters with offsets means what it does in code."""
 
-from __future__ import annotations
-
 import operator
 from itertools import product
 

@@ -1,7 +1,5 @@
 """Shared subterms and tagged options keep models small, and do not change what they mean."""
 
-from __future__ import annotations
-
 from itertools import islice
 from random import Random
 

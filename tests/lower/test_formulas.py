@@ -1,7 +1,5 @@
 """Formulas mean what the language reference says, however they are nested and inlined."""
 
-from __future__ import annotations
-
 import random
 
 import pytest

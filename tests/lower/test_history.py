@@ -1,7 +1,5 @@
 """`history` declarations, in each engine."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import accordant

@@ -1,7 +1,5 @@
 """Work on specs that grow along one axis, counted in calls, and long chains of operators."""
 
-from __future__ import annotations
-
 import cProfile
 import gc
 import tracemalloc

@@ -1,7 +1,5 @@
 """Compiling a spec is linear in its handlers, measured in calls of the compiler's functions."""
 
-from __future__ import annotations
-
 import cProfile
 import gc
 

@@ -1,7 +1,5 @@
 """Step properties, and the order and repetition of events, in each engine."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import accordant

@@ -1,7 +1,5 @@
 """Every test works in a folder with a few specs, beside one that the server must not read."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

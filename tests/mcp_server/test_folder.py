@@ -1,7 +1,5 @@
 """A job reads only specs in the server's folder."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """An answer says how far its verdict reaches."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The MCP server, through the SDK's client."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

@@ -4,8 +4,6 @@ A lock server, whose reachable states can be counted on paper, and Paxos with th
 second phase left to chance, for its quorums, order, options and crashes.
 """
 
-from __future__ import annotations
-
 from accordant.model.layout import (
     FieldLayout,
     History,

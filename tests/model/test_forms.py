@@ -1,7 +1,5 @@
 """Normal forms are equivalent to what they were made from, in random structures."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable
 

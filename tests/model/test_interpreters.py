@@ -6,8 +6,6 @@ interpreter, add a function to `INTERPRETERS`. `prove.quorums.counting` reads on
 quorums, and is checked in `tests/prove/test_facts.py`.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator
 from itertools import combinations, product

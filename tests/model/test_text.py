@@ -1,7 +1,5 @@
 """The text form: whole models as goldens, and the shape of single terms."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Every rule of a well-formed model, broken once."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 import pytest

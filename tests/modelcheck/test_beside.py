@@ -1,7 +1,5 @@
 """The search for executions beside inference: in turns with it, or in a process of its own."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from functools import partial
 from pathlib import Path

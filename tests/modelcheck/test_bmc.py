@@ -1,7 +1,5 @@
 """Bounded model checking by itself, as on a machine without a C compiler."""
 
-from __future__ import annotations
-
 from itertools import count
 from types import SimpleNamespace
 

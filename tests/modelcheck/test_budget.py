@@ -1,7 +1,5 @@
 """Liveness within bounds on crashes, requests and duplicates, where no instance fits without."""
 
-from __future__ import annotations
-
 import accordant
 import pytest
 from accordant.errors import UsageError

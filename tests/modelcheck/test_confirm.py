@@ -1,7 +1,5 @@
 """The reference evaluator rejects an execution with any part that is not the model's."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """The search for deep violations in C: what it finds, and that it claims nothing else."""
 
-from __future__ import annotations
-
 import pytest
 from accordant.deadline import spend
 from accordant.describe.common import deep

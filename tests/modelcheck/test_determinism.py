@@ -1,7 +1,5 @@
 """With one job, a search takes the same path whatever the clocks say, and uses one core."""
 
-from __future__ import annotations
-
 import subprocess
 import time
 from functools import partial

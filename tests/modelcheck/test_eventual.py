@@ -1,7 +1,5 @@
 """`eventually`: what must come about in fair executions, in small instances."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Any, NoReturn

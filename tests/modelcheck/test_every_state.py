@@ -1,7 +1,5 @@
 """Visits of all states of small instances: what they find, and that they can go on."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Integers that are only compared and copied take few values."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import accordant

@@ -1,7 +1,5 @@
 """The grounding against the evaluator: on random formulas and states, and on random actions."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Iterator
 

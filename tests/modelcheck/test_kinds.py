@@ -1,7 +1,5 @@
 """Executions that break one property in several ways."""
 
-from __future__ import annotations
-
 from accordant.diagnostics import Source
 from accordant.frontend import compile_source
 from accordant.modelcheck.alternatives import kind, other_kinds

@@ -1,7 +1,5 @@
 """A step that only lacks a value in an instance is enabled, and a reported lasso is fair."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

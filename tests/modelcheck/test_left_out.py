@@ -1,7 +1,5 @@
 """`explore` says what its instances leave out, looks there too, and does not pass unfinished."""
 
-from __future__ import annotations
-
 from itertools import islice
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """`--only` on a liveness claim does not pass over code that raises on the way to its goal."""
 
-from __future__ import annotations
-
 import accordant
 import pytest
 

@@ -1,7 +1,5 @@
 """Links in finite instances: their capacity, their order, and fairness."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import accordant

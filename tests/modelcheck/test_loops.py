@@ -1,7 +1,5 @@
 """Fair loops, held against all loops of small graphs."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from itertools import combinations
 

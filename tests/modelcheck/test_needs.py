@@ -1,7 +1,5 @@
 """The sizes that claims need, and the order in which a search takes instances."""
 
-from __future__ import annotations
-
 from itertools import islice
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Liveness where requests, answers or `fresh` bring in ever new values."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import accordant

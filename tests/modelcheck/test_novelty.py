@@ -1,7 +1,5 @@
 """Novelty search has real amounts, times, lists and links."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """`possible`: what can always still be reached, in instances small enough to visit whole."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """The search from deep states finds deep livelocks, and refutes no true claim."""
 
-from __future__ import annotations
-
 import shlex
 
 import accordant

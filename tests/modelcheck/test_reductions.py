@@ -1,7 +1,5 @@
 """What a graph leaves out decides the verdict of liveness, in one place."""
 
-from __future__ import annotations
-
 import importlib
 import inspect
 import pkgutil

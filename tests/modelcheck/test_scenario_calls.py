@@ -1,7 +1,5 @@
 """A scenario's step about a call matches each `await` of its operation."""
 
-from __future__ import annotations
-
 import pytest
 from accordant.modelcheck.confirm import confirmed
 from accordant.modelcheck.scenarios.check import decide

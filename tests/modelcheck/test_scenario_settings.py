@@ -1,7 +1,5 @@
 """Constants that a scenario sets, and the time that a scenario gets."""
 
-from __future__ import annotations
-
 import pytest
 from accordant.diagnostics import SpecError
 from accordant.model.system import Model, Scenario

@@ -1,7 +1,5 @@
 """Scenarios by the native engine: it answers as the evaluator does, and where that takes long."""
 
-from __future__ import annotations
-
 import pytest
 from accordant.deadline import Deadline, OutOfTime
 from accordant.finite.structure import Structure

@@ -1,7 +1,5 @@
 """Scenarios: what is found, what is not there and why, and what a verdict on a spec makes of it."""
 
-from __future__ import annotations
-
 import pytest
 from accordant.deadline import OutOfTime
 from accordant.modelcheck.scenarios import check as scenarios

@@ -1,7 +1,5 @@
 """How `explore` divides its time among instances."""
 
-from __future__ import annotations
-
 import gc
 import weakref
 from dataclasses import replace

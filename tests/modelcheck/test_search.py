@@ -1,7 +1,5 @@
 """The bounded search finds the executions of the wrong twins, and none of the right ones."""
 
-from __future__ import annotations
-
 import pytest
 from accordant.finite.evaluate import evaluate
 from accordant.finite.steps.successors import initial_structure, machine

@@ -1,7 +1,5 @@
 """Instances try every value of a setting that can make a difference, or say that they do not."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import accordant

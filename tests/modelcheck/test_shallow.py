@@ -1,7 +1,5 @@
 """Shallow bugs are found on the evaluator, and C is compiled only where that pays."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """`when stable`, `leads to always` and `with fair` in small instances."""
 
-from __future__ import annotations
-
 from collections import Counter
 from itertools import product
 from pathlib import Path

@@ -4,8 +4,6 @@ The search shares no code with the checker. Two nodes have a mode and two timers
 cause `Tell`, which causes nothing, and no delay is random and also slower than another.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator
 from itertools import product
 from random import Random

@@ -1,7 +1,5 @@
 """Time in finite instances: the ticks that are tried, and models in which only timers use it."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import accordant

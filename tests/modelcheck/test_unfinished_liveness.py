@@ -1,7 +1,5 @@
 """A liveness check that has to stop lists the instances that held, and advises a small one."""
 
-from __future__ import annotations
-
 import json
 import shlex
 from pathlib import Path

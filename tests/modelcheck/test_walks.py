@@ -1,7 +1,5 @@
 """The walks of novelty search break what is wrong, and are cut to what breaks it."""
 
-from __future__ import annotations
-
 import time
 from contextvars import Context
 from itertools import count

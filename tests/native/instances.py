@@ -1,7 +1,5 @@
 """Instances for the tests of the native engine."""
 
-from __future__ import annotations
-
 from functools import lru_cache
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Generated code has as many states as the engine counts, when all that can happen to it does."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import fields
 from itertools import product

@@ -1,7 +1,5 @@
 """Explicit-state model checking of specs with integers."""
 
-from __future__ import annotations
-
 from itertools import islice
 from pathlib import Path
 from random import Random
@@ -81,7 +79,7 @@ def test_both_engines_take_the_same_steps_in_random_specs() -> None:
         try:
             model = compile_source(Source(f"{seed}.accord", text)).model
             state = instance(model, {INT.name: 1})
-        except (SpecError, ValueError):  # the spec is refused, or allows no such instance
+        except SpecError, ValueError:  # the spec is refused, or allows no such instance
             continue
         program, rivals, rng = write(model, state), HandlerPriority(model), Random(seed)
         layout = program.layout

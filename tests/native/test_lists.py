@@ -1,7 +1,5 @@
 """Explicit-state model checking of specs with lists, maps and unions."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from random import Random
 

@@ -1,7 +1,5 @@
 """Sparse states: the same states as dense ones, and instances that are too large to be dense."""
 
-from __future__ import annotations
-
 import random
 import tempfile
 from dataclasses import replace

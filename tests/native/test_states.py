@@ -1,7 +1,5 @@
 """The native engine and the evaluator: the same steps, the same states, as many of them."""
 
-from __future__ import annotations
-
 import os
 import random
 import resource

@@ -1,7 +1,5 @@
 """Symmetry reduction inside maps, against all renamings of all states."""
 
-from __future__ import annotations
-
 from itertools import permutations
 
 import pytest

@@ -1,7 +1,5 @@
 """The native engine counts the loops inside a step or a claim as work."""
 
-from __future__ import annotations
-
 import pytest
 from accordant.deadline import meter
 from accordant.frontend import compile_file

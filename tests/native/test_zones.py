@@ -1,7 +1,5 @@
 """Time as zones: what a finished instance covers, and that violations have real times."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import accordant

@@ -1,7 +1,5 @@
 """States of the encoded model: functions as the relations between arguments and value."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Iterable
 

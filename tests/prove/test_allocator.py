@@ -1,7 +1,5 @@
 """A new solver doesn't ask the system for memory that the last one has freed."""
 
-from __future__ import annotations
-
 import resource
 
 import z3

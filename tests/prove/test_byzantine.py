@@ -1,7 +1,5 @@
 """Byzantine faults: quorum facts for all sizes, and the limit on faulty nodes in instances."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import accordant

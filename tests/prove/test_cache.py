@@ -1,7 +1,5 @@
 """The cache: a core is found where it lies within the hypotheses, and damage is no entry."""
 
-from __future__ import annotations
-
 import sys
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Counterexamples to induction are small, real, and found for obligations that do fail."""
 
-from __future__ import annotations
-
 from itertools import count
 from types import SimpleNamespace
 

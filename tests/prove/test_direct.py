@@ -1,7 +1,5 @@
 """The direct encoding of lists and orders, against the reference evaluator."""
 
-from __future__ import annotations
-
 import random
 
 import pytest

@@ -1,7 +1,5 @@
 """Quorum facts, against known answers and against trying every small set."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Mapping
 from itertools import combinations, product

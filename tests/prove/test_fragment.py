@@ -1,7 +1,5 @@
 """The alternation graph and its cycles."""
 
-from __future__ import annotations
-
 import pytest
 from accordant.model.term import Apply, Sort, Symbol, Term, Var, conjunction, exists, forall
 from accordant.prove.encoding.fragment import (

@@ -1,7 +1,5 @@
 """Proofs by instances: none of what has a model, and a model of what has no proof."""
 
-from __future__ import annotations
-
 import math
 import random
 from collections import Counter

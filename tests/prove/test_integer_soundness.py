@@ -5,8 +5,6 @@ and many others are nearly so. Proofs are checked in two ways that know nothing 
 sums: by long random executions in the evaluator, and by the search for counterexamples.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import replace
 from random import Random

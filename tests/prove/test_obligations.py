@@ -1,7 +1,5 @@
 """A task has a model exactly where its obligation fails."""
 
-from __future__ import annotations
-
 import random
 
 import pytest

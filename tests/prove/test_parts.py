@@ -1,7 +1,5 @@
 """The work for one obligation does not grow with the number of independent operations."""
 
-from __future__ import annotations
-
 import accordant
 import pytest
 from accordant.deadline import Deadline

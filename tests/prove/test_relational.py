@@ -1,7 +1,5 @@
 """The encoding agrees with the model on the states that stand for the model's."""
 
-from __future__ import annotations
-
 import random
 
 from accordant.finite.evaluate import assignments, evaluate

@@ -1,7 +1,5 @@
 """A concert that is never oversold: by a fact that says that there is a quorum, and without one."""
 
-from __future__ import annotations
-
 import pytest
 from accordant.pipeline.proof.claims import VerifyOptions
 

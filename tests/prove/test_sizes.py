@@ -1,7 +1,5 @@
 """What is large without being hard: many fields in a message, many branches in a handler."""
 
-from __future__ import annotations
-
 import pytest
 from accordant.diagnostics import Code, SpecError
 from accordant.model.term import is_larger

@@ -1,7 +1,5 @@
 """Solving the specs: proved, from the cache, in processes, out of time, and never wrongly."""
 
-from __future__ import annotations
-
 import dataclasses
 import subprocess
 import sys

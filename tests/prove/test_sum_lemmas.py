@@ -1,7 +1,5 @@
 """The lemmas about sums, and their abstraction, hold in random finite structures."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from itertools import product
 from random import Random

@@ -1,7 +1,5 @@
 """Formulas as Z3 has them."""
 
-from __future__ import annotations
-
 import z3
 from accordant.model.term import (
     BOOL,

@@ -1,7 +1,5 @@
 """Vacuous specs are reported, and others are not."""
 
-from __future__ import annotations
-
 import pytest
 from accordant.model.system import Axiom
 from accordant.model.term import FALSE

@@ -1,7 +1,5 @@
 """Quorums of values other than nodes, whose sort may be finite or infinite."""
 
-from __future__ import annotations
-
 from itertools import combinations
 
 import pytest

@@ -1,7 +1,5 @@
 """Replicas on one event loop."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Coroutine
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """New code for stored data: it keeps the data's meaning, or is refused with advice."""
 
-from __future__ import annotations
-
 import enum
 import re
 from dataclasses import make_dataclass

@@ -1,7 +1,5 @@
 """A leader whose snapshot is damaged on its disk does not keep a follower from catching up."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """The manual's programs with replicated classes."""
 
-from __future__ import annotations
-
 import asyncio
 import subprocess
 import sys

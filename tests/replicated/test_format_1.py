@@ -1,7 +1,5 @@
 """A snapshot and a record that were stored when attributes were encoded as payloads."""
 
-from __future__ import annotations
-
 from base64 import b64decode
 from collections import defaultdict, deque
 from dataclasses import dataclass

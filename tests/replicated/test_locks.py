@@ -1,7 +1,5 @@
 """Locks and elections on real nodes."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 

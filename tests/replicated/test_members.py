@@ -1,7 +1,5 @@
 """A replicated object while Raft's members change."""
 
-from __future__ import annotations
-
 import random
 from pathlib import Path
 

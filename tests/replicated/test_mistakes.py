@@ -1,7 +1,5 @@
 """Mistakes in a class or its deployment: they are refused or reported, and lose nothing."""
 
-from __future__ import annotations
-
 import asyncio
 import datetime
 import json

@@ -3,8 +3,6 @@
 The two agree, or a node has stopped with advice and agrees again after a rollback.
 """
 
-from __future__ import annotations
-
 import asyncio
 import datetime as dt
 import re

@@ -1,7 +1,5 @@
 """A user's class on real nodes: calls, failover, snapshots, divergence and new versions."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 import time

@@ -1,7 +1,5 @@
 """State that no snapshot holds: a running node stops at it, and `check` shows what it does."""
 
-from __future__ import annotations
-
 import enum
 import itertools
 import logging

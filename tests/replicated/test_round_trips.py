@@ -1,7 +1,5 @@
 """A restored object graph behaves like the original, or the graph is refused."""
 
-from __future__ import annotations
-
 import datetime as dt
 import enum
 import re

@@ -1,7 +1,5 @@
 """Faulty values, outages and repairs: the service goes on, or says what has happened."""
 
-from __future__ import annotations
-
 import asyncio
 import shutil
 import types

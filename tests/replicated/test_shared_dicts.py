@@ -1,7 +1,5 @@
 """Snapshots of instances whose `__dict__` is also reached in another way."""
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict, namedtuple
 from dataclasses import dataclass, make_dataclass
 from types import SimpleNamespace

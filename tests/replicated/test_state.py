@@ -1,7 +1,5 @@
 """Saving and restoring an object, classes that are refused, and the comparison of replicas."""
 
-from __future__ import annotations
-
 from collections import Counter, OrderedDict, defaultdict, deque, namedtuple
 from dataclasses import dataclass, field, make_dataclass
 from functools import cached_property

@@ -1,7 +1,5 @@
 """Restores, upgrades and changes of a class that must keep the data, or be refused."""
 
-from __future__ import annotations
-
 import asyncio
 import datetime as dt
 import enum

@@ -1,7 +1,5 @@
 """A real browser that opens a page, does something there, and says what it sees."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

@@ -1,7 +1,5 @@
 """Documents for tests: small, and with everything in them that could go wrong."""
 
-from __future__ import annotations
-
 from accordant.report.html.document import (
     Change,
     Claim,

@@ -1,7 +1,5 @@
 """Reads reports as the tools do that they are for: by the standard's schema, and by a parser."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 import re

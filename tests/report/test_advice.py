@@ -1,7 +1,5 @@
 """Advice is given only where it applies, and with the conditions under which it is right."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import accordant

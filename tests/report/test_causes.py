@@ -1,7 +1,5 @@
 """The picture of a counterexample shows its cause, in a wide window and in a narrow one."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """A step of a trace shows only the choices that it has made."""
 
-from __future__ import annotations
-
 import pytest
 from accordant.describe.counterexamples.executions import describe_steps
 from accordant.modelcheck.portfolio import Search

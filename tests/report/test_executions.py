@@ -1,7 +1,5 @@
 """The order in which the steps of a recorded run are shown."""
 
-from __future__ import annotations
-
 from accordant.report.html.document import PageStep
 from accordant.report.html.executions import interleaved
 

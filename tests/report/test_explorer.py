@@ -1,7 +1,5 @@
 """`step --web`: the explorer in a browser, what it saves, and whom it answers."""
 
-from __future__ import annotations
-
 import io
 import json
 import re

@@ -1,7 +1,5 @@
 """Whatever text a spec holds, each format has it as text."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

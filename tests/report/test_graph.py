@@ -1,7 +1,5 @@
 """The proof graph in a browser."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 
 import pytest

@@ -1,7 +1,5 @@
 """The page in a browser: what it shows, and what keys and clicks do."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 

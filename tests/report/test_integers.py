@@ -1,7 +1,5 @@
 """An execution with integers as text, data, a page, a scenario and a schedule."""
 
-from __future__ import annotations
-
 from functools import cache
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Stories, compared with goldens; `ACCORDANT_UPDATE_GOLDENS=1` rewrites them."""
 
-from __future__ import annotations
-
 import json
 import os
 from pathlib import Path

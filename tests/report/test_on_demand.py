@@ -1,7 +1,5 @@
 """Every report counts the claims `on demand` that it has not checked."""
 
-from __future__ import annotations
-
 import json
 import shlex
 from pathlib import Path

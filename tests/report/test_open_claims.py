@@ -1,7 +1,5 @@
 """A failed proof says what is known of each open claim, in the spec's words and on any screen."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The page of `simulate --play` draws a run."""
 
-from __future__ import annotations
-
 import accordant
 from accordant.api.results import part_of
 

@@ -1,7 +1,5 @@
 """The step page and the report, used with a mouse and a keyboard on small screens."""
 
-from __future__ import annotations
-
 from contextlib import ExitStack
 from pathlib import Path
 

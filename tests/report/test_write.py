@@ -1,7 +1,5 @@
 """What a page is made of: one file, in which data is data."""
 
-from __future__ import annotations
-
 import dataclasses
 import json
 import re

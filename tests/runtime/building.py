@@ -1,7 +1,5 @@
 """Modules and models for the tests, built from specs."""
 
-from __future__ import annotations
-
 import tempfile
 from collections.abc import Iterable
 from functools import cache

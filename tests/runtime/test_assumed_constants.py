@@ -1,7 +1,5 @@
 """What a spec assumes of constants: drawn so, refused otherwise, and proved with."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from pathlib import Path
 from random import Random

@@ -1,7 +1,5 @@
 """Roles that stop, and what a spec assumes of its environment, in checked runs."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Byzantine nodes in runs: who may send what, how many, and that the model has it all."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 

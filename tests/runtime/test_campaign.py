@@ -1,7 +1,5 @@
 """Campaigns in worker processes."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The monitor: it is silent where code and model agree, and finds every change to the code."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

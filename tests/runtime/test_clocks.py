@@ -1,7 +1,5 @@
 """Clocks, timers and pauses in the simulator, and ticks in schedules."""
 
-from __future__ import annotations
-
 import json
 from collections import Counter
 from dataclasses import replace

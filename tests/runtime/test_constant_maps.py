@@ -1,7 +1,5 @@
 """Constants that are maps: drawn, given, written down, and held to the model."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from typing import Any

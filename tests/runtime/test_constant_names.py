@@ -1,7 +1,5 @@
 """Constants are called what the spec calls them, whatever these names mean to Python."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Lists, nested values and unions as JSON, on the wire, on disk and in simulated runs."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

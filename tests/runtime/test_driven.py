@@ -1,7 +1,5 @@
 """Tests that drive the simulator see the links, clocks and shared constants of their module."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from accordant.conformance import Monitor

@@ -1,7 +1,5 @@
 """What is drawn for a node of one role is never a node of another."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from accordant.conformance import Monitor

@@ -1,7 +1,5 @@
 """The monitor finds with incremental evaluation what it finds with full evaluation."""
 
-from __future__ import annotations
-
 import math
 from contextlib import suppress
 from itertools import islice

@@ -1,7 +1,5 @@
 """Runs with integers: conformance checking, shrinking, and counterexamples as reports."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

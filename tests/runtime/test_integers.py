@@ -1,7 +1,5 @@
 """The type `int` has the same values in JSON, on the wire, on disk and in a running cluster."""
 
-from __future__ import annotations
-
 import json
 import sys
 from collections.abc import Iterator

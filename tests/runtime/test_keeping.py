@@ -1,7 +1,5 @@
 """A node that comes back is what it was: the last writes are enough, without the initial ones."""
 
-from __future__ import annotations
-
 from random import Random
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The simulator and replay do all that a link allows, and nothing that it excludes."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from dataclasses import replace
 from pathlib import Path

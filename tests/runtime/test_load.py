@@ -1,7 +1,5 @@
 """Loading modules: what is wrong with a file is said, and nothing else escapes."""
 
-from __future__ import annotations
-
 import shlex
 import shutil
 from pathlib import Path

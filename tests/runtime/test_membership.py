@@ -1,7 +1,5 @@
 """Clusters from sizes."""
 
-from __future__ import annotations
-
 import pytest
 from accordant_runtime.membership import (
     ClusterError,

@@ -1,7 +1,5 @@
 """Outputs of simulated nodes that crash between a step and telling what it had to tell."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from accordant.conformance import Monitor

@@ -1,7 +1,5 @@
 """Replays: exactly the steps of a schedule, or a reason why not."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 from typing import Any

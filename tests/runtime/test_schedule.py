@@ -1,7 +1,5 @@
 """Schedules as text."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """Shared constants: their defaults, their JSON, and random ones that meet the assumptions."""
 
-from __future__ import annotations
-
 from random import Random
 
 import accordant

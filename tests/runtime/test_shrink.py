@@ -1,7 +1,5 @@
 """Shrinking schedules."""
 
-from __future__ import annotations
-
 from accordant.conformance import Monitor
 from accordant_runtime.membership import make_cluster
 from accordant_runtime.schedule import Schedule, schedule_for

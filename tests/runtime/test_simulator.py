@@ -1,7 +1,5 @@
 """The simulator: one seed decides everything, and each fault does what it says."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """The Hypothesis state machine: no mismatch in good modules, and mutants found."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Files are read as editors, shells and word processors save them."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

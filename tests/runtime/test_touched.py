@@ -1,7 +1,5 @@
 """Maps that note what may have changed, and a comparison that trusts them."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Mapping
 from functools import partial

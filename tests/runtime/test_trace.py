@@ -1,7 +1,5 @@
 """Traces of nodes, merged and held to the model; and what is wrong with them, told."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Iterable
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """The table `TYPES`: what it states, and what is refused."""
 
-from __future__ import annotations
-
 import ast
 from collections.abc import Hashable
 from enum import EnumType

@@ -1,7 +1,5 @@
 """Traces of nodes made from runs of the simulator, as the nodes would have written them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from pathlib import Path
 from typing import Any

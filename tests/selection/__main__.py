@@ -10,8 +10,6 @@ candidates are the guards and the tests in moved.txt. To record them takes about
 cores; the same command continues an interrupted recording. `choose` moves no guard that is newer.
 """
 
-from __future__ import annotations
-
 import argparse
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Fills the budgets with the tests that add most branches per second."""
 
-from __future__ import annotations
-
 import heapq
 from collections import defaultdict
 from collections.abc import Iterable

@@ -1,7 +1,5 @@
 """The files that say which guards run for every commit, and how long they may take."""
 
-from __future__ import annotations
-
 import tomllib
 from collections import defaultdict
 from collections.abc import Iterable

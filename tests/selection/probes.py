@@ -8,8 +8,6 @@ slows nodes and solvers down so much that tests with timeouts take other paths.
 The probes are only in the cached bytecode, so the source files and their line numbers are the same.
 """
 
-from __future__ import annotations
-
 import ast
 import marshal
 import struct

@@ -1,7 +1,5 @@
 """A pytest plugin that records the branches of each test, in a checkout that has probes."""
 
-from __future__ import annotations
-
 import builtins
 import mmap
 import os

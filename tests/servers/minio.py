@@ -4,8 +4,6 @@ A test file imports the fixture, as in `from tests.servers.minio import s3  # no
 gets an `S3Bucket`, and an environment in which it and its child processes reach only that server.
 """
 
-from __future__ import annotations
-
 import atexit
 import os
 import shutil

@@ -5,8 +5,6 @@ A test that stops or pauses the shared server must bring it back. `PgBouncer` is
 front of a server, and `SynchronousPair` a primary with its standby.
 """
 
-from __future__ import annotations
-
 import atexit
 import os
 import pwd

@@ -4,8 +4,6 @@ It knows no protocol. A `Rule` recognises a request by its bytes, such as `b"COM
 happens to it. The proxy runs in a thread, so tests with and without an event loop can use it.
 """
 
-from __future__ import annotations
-
 import asyncio
 import re
 import threading

@@ -8,8 +8,6 @@
 A test whose callers block, or have their own event loop, uses `with in_thread(RaftServers(…))`.
 """
 
-from __future__ import annotations
-
 import asyncio
 import threading
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """A service with every form of search, random calls of it, and the same calls on scanning code."""
 
-from __future__ import annotations
-
 from functools import cache
 from pathlib import Path
 from tempfile import TemporaryDirectory

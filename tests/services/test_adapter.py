@@ -1,7 +1,5 @@
 """A service behind the user's adapter, and its generated interface."""
 
-from __future__ import annotations
-
 import ast
 import asyncio
 import inspect

@@ -1,7 +1,5 @@
 """`check-adapter` on real servers: its processes, its relay, and the bugs that they expose."""
 
-from __future__ import annotations
-
 import json
 import os
 import shlex

@@ -1,7 +1,5 @@
 """`read_state` of an adapter, in `check-adapter` and in `accordant state`; and the check's plan."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import re

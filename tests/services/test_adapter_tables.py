@@ -1,7 +1,5 @@
 """An adapter whose `read_state` is a `Tables`, and the page that uses one on django-plans."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 from importlib.util import find_spec

@@ -2,8 +2,6 @@
 
 # ruff: noqa: F811  (the fixture `s3` is imported)
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os

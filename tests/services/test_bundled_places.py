@@ -1,7 +1,5 @@
 """The bundled places, on real servers, pass the check that a user's adapter has to pass."""
 
-from __future__ import annotations
-
 import accordant
 import pytest
 

@@ -1,7 +1,5 @@
 """`check-adapter`: right and wrong adapters, and histories whose verdicts are known."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import time

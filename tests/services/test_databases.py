@@ -1,7 +1,5 @@
 """Services on SQLite and PostgreSQL: the generated code's meaning, its cost, and stored state."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 import sqlite3

@@ -1,7 +1,5 @@
 """Whatever a service may declare also runs, and a constant is refused with advice that works."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

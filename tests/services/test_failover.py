@@ -3,8 +3,6 @@
 With `-s`, each test prints the counts of calls.
 """
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import contextmanager
 

@@ -1,7 +1,5 @@
 """`service Store by Group` in the compiler: verdicts, reports, code, upgrades and the editor."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 from collections import Counter

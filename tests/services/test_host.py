@@ -1,7 +1,5 @@
 """Tasks on real nodes: calls, their outcomes, restarts, and nodes without a cluster file."""
 
-from __future__ import annotations
-
 import asyncio
 import shlex
 import sqlite3

@@ -1,7 +1,5 @@
 """Services from other files, and the bundled `lib.locks`."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Indexes give what scans give, on every place and beside other modules, at a cost that stays."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import re

@@ -1,7 +1,5 @@
 """Services and tasks beside the rest of the language."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

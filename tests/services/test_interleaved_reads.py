@@ -1,7 +1,5 @@
 """In the format 3, PostgreSQL shows a transaction the commits that fall between its statements."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 

@@ -1,7 +1,5 @@
 """The interpreter runs services and tasks, and agrees with the verdicts on them."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import accordant

@@ -1,7 +1,5 @@
 """`eventually` and `possible` on specs with services, tasks and fresh values."""
 
-from __future__ import annotations
-
 from textwrap import dedent
 
 import pytest

@@ -1,7 +1,5 @@
 """A service in a database stays right and available through restores, starts and deployments."""
 
-from __future__ import annotations
-
 import asyncio
 import subprocess
 import threading

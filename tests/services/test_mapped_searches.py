@@ -1,7 +1,5 @@
 """Indexed searches return what the language defines, in a database and in the simulator."""
 
-from __future__ import annotations
-
 import asyncio
 from random import Random
 

@@ -1,7 +1,5 @@
 """Mapped tables: what is refused at the start and in a call, and what happens to the rows."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import re

@@ -1,7 +1,5 @@
 """A service gives the same answers on the application's tables as in memory."""
 
-from __future__ import annotations
-
 import pytest
 from accordant_runtime.services.mapping import queries
 

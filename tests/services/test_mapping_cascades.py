@@ -1,7 +1,5 @@
 """SQLAlchemy undoes no call through another table: that of a parent row, or of a subclass."""
 
-from __future__ import annotations
-
 import pytest
 import sqlalchemy as sa
 from accordant_runtime import Rows, ServiceError, Tables, operations

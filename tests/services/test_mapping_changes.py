@@ -1,7 +1,5 @@
 """Nodes on mapped tables, while migrations and upgrades change those."""
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import suppress
 

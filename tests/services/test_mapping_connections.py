@@ -1,7 +1,5 @@
 """The application's library opens the connections to mapped tables, for nodes and readers."""
 
-from __future__ import annotations
-
 import asyncio
 import datetime
 import json

@@ -3,8 +3,6 @@
 Each test that meets a refusal follows its advice, and goes on.
 """
 
-from __future__ import annotations
-
 import asyncio
 import subprocess
 import sys

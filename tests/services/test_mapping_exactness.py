@@ -1,7 +1,5 @@
 """Mapped tables whose types, rules or settings could set a service against its application."""
 
-from __future__ import annotations
-
 import asyncio
 import itertools
 import threading

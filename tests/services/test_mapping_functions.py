@@ -1,7 +1,5 @@
 """A `Converted` with a pair of functions passes only the values for which they undo each other."""
 
-from __future__ import annotations
-
 import pytest
 from accordant_runtime import Converted, Rows
 from accordant_runtime.services.connection import ServiceError

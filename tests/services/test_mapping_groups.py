@@ -1,7 +1,5 @@
 """Code that goes over the rows with some value reads and locks only those."""
 
-from __future__ import annotations
-
 import asyncio
 from random import Random
 

@@ -1,7 +1,5 @@
 """A node follows the rules of the application's models, or refuses them."""
 
-from __future__ import annotations
-
 import datetime
 import time
 import uuid

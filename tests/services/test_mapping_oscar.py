@@ -1,7 +1,5 @@
 """Four processes reserve stock on the unchanged models of django-oscar, and some are killed."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

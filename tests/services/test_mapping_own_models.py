@@ -1,7 +1,5 @@
 """The variables that are not mapped can have models, and are then treated like any table."""
 
-from __future__ import annotations
-
 import sys
 
 import pytest

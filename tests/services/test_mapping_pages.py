@@ -1,7 +1,5 @@
 """The pages on mapped tables show what really happens."""
 
-from __future__ import annotations
-
 import re
 from contextlib import contextmanager
 from functools import partial

@@ -1,7 +1,5 @@
 """Mapped services beside each other, and beside the application's own transactions."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os

@@ -1,7 +1,5 @@
 """Every relation that a write to a mapped table reaches is checked at the start."""
 
-from __future__ import annotations
-
 import pytest
 from accordant_runtime import Rows, ServiceError, start
 

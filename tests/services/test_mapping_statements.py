@@ -1,7 +1,5 @@
 """The user's library builds the statements on mapped tables, with the SQL of its types."""
 
-from __future__ import annotations
-
 import asyncio
 import itertools
 from decimal import Decimal

@@ -1,7 +1,5 @@
 """A sum over a mapped table is a query, with exactly the result of the generated code."""
 
-from __future__ import annotations
-
 import accordant
 import pytest
 import sqlalchemy as sa

@@ -1,7 +1,5 @@
 """A node notices that its SQL database has gone back, and raises no alarm otherwise."""
 
-from __future__ import annotations
-
 import asyncio
 import sqlite3
 import subprocess

@@ -1,7 +1,5 @@
 """Safety, linearizability and scenarios in instances with calls and fresh values."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import accordant

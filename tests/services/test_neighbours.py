@@ -1,7 +1,5 @@
 """A node neither holds up the other clients of PostgreSQL, nor fills its log or its statistics."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 import time

@@ -1,7 +1,5 @@
 """Public operations in the caller's own transaction, with each library, driver and database."""
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import json

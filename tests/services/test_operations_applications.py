@@ -1,7 +1,5 @@
 """Proved operations run on the unchanged models of django-hordak and django-oauth-toolkit."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

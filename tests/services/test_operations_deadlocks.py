@@ -1,7 +1,5 @@
 """Calls that find their locks on the way, calls beside code that locks by hand, and many calls."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from concurrent.futures import ThreadPoolExecutor, wait

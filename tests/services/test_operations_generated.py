@@ -4,8 +4,6 @@ Each step of an operation keeps the claims, and uses the keys that earlier steps
 direct call draws a ticket while it has its locks, so the order of the tickets must explain it.
 """
 
-from __future__ import annotations
-
 import asyncio
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial

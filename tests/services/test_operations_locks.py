@@ -1,7 +1,5 @@
 """Public operations in PostgreSQL: every interleaving of two calls has a serial order's outcome."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import threading

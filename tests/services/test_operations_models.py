@@ -1,7 +1,5 @@
 """Operations on models with related rows, parents and fields of their own."""
 
-from __future__ import annotations
-
 import pytest
 import sqlalchemy as sa
 from accordant_runtime import CallRefused, Rows, ServiceError, operations

@@ -1,7 +1,5 @@
 """Calls that overlap in PostgreSQL wait for little, and make a history of the model."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import re

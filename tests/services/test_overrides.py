@@ -1,7 +1,5 @@
 """A service takes an upgrade without a proof only by an override, after a check of its state."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Services on PostgreSQL as it is deployed: poolers, standbys, schemas and rights."""
 
-from __future__ import annotations
-
 import asyncio
 import socket
 from urllib.parse import quote

@@ -1,7 +1,5 @@
 """`public operation`: the proof covers calls by other code, and the module offers them."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import Counter
 

@@ -1,7 +1,5 @@
 """A spec's service on the bundled Raft: the state machine alone, and real servers."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os

@@ -1,7 +1,5 @@
 """Searches with random conditions and keys return with their indexes what they return by scans."""
 
-from __future__ import annotations
-
 from random import Random
 
 import pytest

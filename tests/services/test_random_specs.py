@@ -1,7 +1,5 @@
 """The engines agree on random specs with services, and a faulty rewrite makes them disagree."""
 
-from __future__ import annotations
-
 import inspect
 import textwrap
 

@@ -1,7 +1,5 @@
 """Traced calls and `check-adapter` lock as production does, and their records keep their order."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import Counter
 from contextlib import AsyncExitStack

@@ -1,7 +1,5 @@
 """Tasks that poll rest while nothing happens, and tasks that loop end when their node stops."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 from contextlib import asynccontextmanager

@@ -1,7 +1,5 @@
 """The manual's commands back up and restore a deployment on PostgreSQL."""
 
-from __future__ import annotations
-
 import subprocess
 
 import psycopg

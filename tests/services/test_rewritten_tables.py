@@ -1,7 +1,5 @@
 """After ALTER TABLE has rewritten a table, PostgreSQL shows it as empty to older snapshots."""
 
-from __future__ import annotations
-
 import asyncio
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing

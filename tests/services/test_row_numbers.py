@@ -1,7 +1,5 @@
 """`fresh` in a public operation gives the key of a new row, which the database may number."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 from uuid import UUID

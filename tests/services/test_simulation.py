@@ -1,7 +1,5 @@
 """Services in generated modules, in the simulator and in replays."""
 
-from __future__ import annotations
-
 import json
 from collections import Counter
 from dataclasses import replace

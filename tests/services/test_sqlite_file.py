@@ -1,7 +1,5 @@
 """A service's SQLite file: checkpoints, other programs, a file that moves, and permissions."""
 
-from __future__ import annotations
-
 import _sqlite3
 import asyncio
 import ctypes

@@ -1,7 +1,5 @@
 """Services and tasks in certificates, the export, the formatter, the editor and `check-history`."""
 
-from __future__ import annotations
-
 import json
 import re
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Local clusters with services, and the verdicts of `torture` and `check-trace` on them."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os

@@ -1,7 +1,5 @@
 """An old operation that uses the rows of a grown type in a loop."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from textwrap import indent
 

@@ -1,7 +1,5 @@
 """Upgrades of specs with services and tasks."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """What a node notes of disks: names that stay, and are others in a copy."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

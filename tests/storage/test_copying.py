@@ -1,7 +1,5 @@
 """A copy is of the moment at which it began, whatever the store does until it is whole."""
 
-from __future__ import annotations
-
 import shutil
 from pathlib import Path
 from random import Random

@@ -1,7 +1,5 @@
 """What a store reads when it is opened is durable, whatever the last process left unsynced."""
 
-from __future__ import annotations
-
 import asyncio
 import errno
 import os

@@ -4,8 +4,6 @@
 some requests and a planned stop.
 """
 
-from __future__ import annotations
-
 import json
 import sqlite3
 from contextlib import closing

@@ -1,7 +1,5 @@
 """What was committed is there when the store is opened again; what is not right is refused."""
 
-from __future__ import annotations
-
 import errno
 import resource
 import shutil

@@ -1,7 +1,5 @@
 """Durable values come back as they were, and equal keys have equal bytes."""
 
-from __future__ import annotations
-
 from random import Random
 from typing import Any
 

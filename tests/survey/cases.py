@@ -1,7 +1,5 @@
 """For each spec: a cluster to simulate, a wrong line, and the steps that expose it."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass
 from pathlib import Path

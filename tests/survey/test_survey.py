@@ -4,8 +4,6 @@ Every spec is refuted once one line is changed, and simulated with conformance c
 proved except CCF's Raft, which is only model checked in the instances named here.
 """
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """A syntax tree in one line, for tests: fully bracketed, without places."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from accordant.diagnostics import Diagnostics, Source, Span

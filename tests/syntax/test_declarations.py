@@ -1,7 +1,5 @@
 """How declarations, roles and statements are read, and where they are."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Which changes of a spec make another protocol of it."""
 
-from __future__ import annotations
-
 import pytest
 from accordant.diagnostics import Source
 from accordant.syntax import digest

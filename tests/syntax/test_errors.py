@@ -3,8 +3,6 @@
 `ACCORDANT_UPDATE_GOLDENS=1` writes the `.err` files anew, to be read in review.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from pathlib import Path

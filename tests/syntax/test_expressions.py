@@ -1,7 +1,5 @@
 """How expressions, types and patterns are read."""
 
-from __future__ import annotations
-
 import pytest
 from accordant.syntax.words import KEYWORDS, RESERVED
 

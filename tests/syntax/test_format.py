@@ -1,7 +1,5 @@
 """The one layout: only white space changes, twice is once, and every spec here has it."""
 
-from __future__ import annotations
-
 from itertools import islice
 from pathlib import Path
 from random import Random

@@ -1,7 +1,5 @@
 """A line that plainly isn't finished goes on on the next one, if that is further in."""
 
-from __future__ import annotations
-
 from textwrap import indent
 
 import pytest

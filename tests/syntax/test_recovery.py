@@ -1,7 +1,5 @@
 """One mistake gives one diagnostic, and what is not mistaken is in the tree."""
 
-from __future__ import annotations
-
 from bisect import bisect_right
 from pathlib import Path
 

@@ -5,8 +5,6 @@ what stands in a role, `accord handler` what stands in a handler, `accord formul
 expression a line.
 """
 
-from __future__ import annotations
-
 import re
 import textwrap
 

@@ -1,7 +1,5 @@
 """The table that is kept between runs changes nothing but the time it takes."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

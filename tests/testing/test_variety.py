@@ -1,7 +1,5 @@
 """The seeds of `simulate` differ unless an option fixes what they have."""
 
-from __future__ import annotations
-
 import json
 from collections import Counter
 

@@ -1,7 +1,5 @@
 """What the help texts say to write instead is taken by the compiler."""
 
-from __future__ import annotations
-
 import pytest
 from accordant.diagnostics import SpecError
 

@@ -1,7 +1,5 @@
 """The table of built-in functions: the compiler, the interpreter and the editor know each entry."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

@@ -1,7 +1,5 @@
 """Lists, nested types, unions and patterns: what they check to, and what is accepted."""
 
-from __future__ import annotations
-
 import re
 from textwrap import indent
 

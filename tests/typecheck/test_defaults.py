@@ -1,7 +1,5 @@
 """Defaults of fields and of shared constants, from the spec to a cluster."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Which sums have finite support, and which quantifiers over integers are guarded."""
 
-from __future__ import annotations
-
 import pytest
 from accordant.diagnostics import Code
 

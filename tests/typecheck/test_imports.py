@@ -1,7 +1,5 @@
 """Declarations from other files: what is taken, where errors point, and what notices an edit."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """A `pick` after an effect: accepted if it cannot fail, and otherwise with advice that works."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import accordant

@@ -1,7 +1,5 @@
 """The warning for a `range` whose length a request chooses."""
 
-from __future__ import annotations
-
 import pytest
 from accordant.frontend import compile_file
 

@@ -1,7 +1,5 @@
 """A loop over a list shares only those entries that are written inside it."""
 
-from __future__ import annotations
-
 import accordant
 import pytest
 from accordant.diagnostics import SpecError

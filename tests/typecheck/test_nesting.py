@@ -1,7 +1,5 @@
 """However deep a spec is, it compiles to a module that Python loads, or gets a diagnostic."""
 
-from __future__ import annotations
-
 import pytest
 from accordant.diagnostics import Source, SpecError
 from accordant.emit import emit

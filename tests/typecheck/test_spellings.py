@@ -1,7 +1,5 @@
 """What a Python programmer writes is accepted with Python's meaning, or gets advice that works."""
 
-from __future__ import annotations
-
 from textwrap import indent
 
 import pytest

@@ -1,7 +1,5 @@
 """What links, clocks, quorums of a set, shared constants and objects become in the checked tree."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import TypeVar
 

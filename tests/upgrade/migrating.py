@@ -1,7 +1,5 @@
 """Pairs of versions whose migrations have loops, for services and for roles."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from accordant.emit import emit

@@ -1,7 +1,5 @@
 """Upgrades between versions that are each correct, and what their claims say across them."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """What a composition contains, and what the engines find in it."""
 
-from __future__ import annotations
-
 import pytest
 from accordant.diagnostics import Diagnostics, Source, SpecError
 from accordant.emit.identity import spec_hash

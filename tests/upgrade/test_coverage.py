@@ -1,7 +1,5 @@
 """Changes in which deployed code could differ from what the proof of an upgrade covers."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import accordant

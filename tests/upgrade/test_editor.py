@@ -1,7 +1,5 @@
 """What the language server makes of the parts of a spec that concern upgrades."""
 
-from __future__ import annotations
-
 import pytest
 from accordant.editor.analysis import analyse
 from accordant.editor.names import RefusedError, renamed

@@ -3,8 +3,6 @@
 `ACCORDANT_UPDATE_GOLDENS=1 pytest tests/upgrade` writes the `.err` files again.
 """
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Soundness: the generated code of two versions, with its migrations, takes only composed steps."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import accordant

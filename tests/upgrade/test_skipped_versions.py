@@ -1,7 +1,5 @@
 """Which older versions a module opens directly, given the proof of their chain."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

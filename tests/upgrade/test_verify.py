@@ -1,7 +1,5 @@
 """`verify --from` and `build --from`: verdicts, counterexamples, reports and modules."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from typing import Any

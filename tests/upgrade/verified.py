@@ -1,7 +1,5 @@
 """Versions of small specs, for the tests of `verify --from`."""
 
-from __future__ import annotations
-
 
 def edited(text: str, *pairs: tuple[str, str]) -> str:
     for before, after in pairs:

@@ -1,7 +1,5 @@
 """Specs for the tests of composition, and edits that make new versions of them."""
 
-from __future__ import annotations
-
 from accordant.frontend import Compiled
 from accordant.upgrade import Composed, Mode, compose
 

@@ -1,7 +1,5 @@
 """Evaluation of symbolic results, for comparison with what CPython computes."""
 
-from __future__ import annotations
-
 import ast
 import sys
 from contextlib import contextmanager, suppress

@@ -1,7 +1,5 @@
 """Random programs in the validator's subset of Python, from a typed grammar."""
 
-from __future__ import annotations
-
 import random
 import re
 

@@ -5,8 +5,6 @@ runs on the corresponding objects. It must take the model's step, and do what th
 of the code predicts.
 """
 
-from __future__ import annotations
-
 import ast
 from itertools import islice
 

@@ -4,8 +4,6 @@ Each program is executed symbolically once, on unknown inputs. Wherever the resu
 CPython must not raise, must compute the same values, and must leave no mutable object shared.
 """
 
-from __future__ import annotations
-
 import random
 from collections import Counter
 from functools import cache

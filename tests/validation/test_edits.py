@@ -1,7 +1,5 @@
 """Edited modules: harmless edits pass, bugs are found, and other code is not validated."""
 
-from __future__ import annotations
-
 import pytest
 from accordant.emit import emit
 from accordant.validation.validator import validate

@@ -1,7 +1,5 @@
 """Whatever the generator writes, the validator reads: random constants and random searches."""
 
-from __future__ import annotations
-
 from random import Random
 
 import pytest

@@ -1,7 +1,5 @@
 """The indexed path of a service is validated, and mutants of it and of its indexes are not."""
 
-from __future__ import annotations
-
 import re
 from functools import cache
 

@@ -1,7 +1,5 @@
 """The library routines of generated modules, against the contracts by which they are validated."""
 
-from __future__ import annotations
-
 import ast
 import random
 from collections import defaultdict

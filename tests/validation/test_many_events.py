@@ -1,7 +1,5 @@
 """The work for one event does not grow with the others, and the shortcuts for that hide no bug."""
 
-from __future__ import annotations
-
 from collections import Counter
 
 import pytest

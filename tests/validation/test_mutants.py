@@ -1,7 +1,5 @@
 """Mutants of the bundled modules do not validate, and the validator stands alone."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 

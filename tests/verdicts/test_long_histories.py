@@ -1,7 +1,5 @@
 """The deep search for linearizability has long histories, and its report says how long."""
 
-from __future__ import annotations
-
 import re
 
 import accordant

@@ -1,7 +1,5 @@
 """Other code can call a public operation between any two steps, also on a stable network."""
 
-from __future__ import annotations
-
 import accordant
 import pytest
 from accordant.deadline import OutOfTime

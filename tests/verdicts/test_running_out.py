@@ -1,7 +1,5 @@
 """An instance that runs out of values gives no counterexample, and hides none."""
 
-from __future__ import annotations
-
 import accordant
 import pytest
 

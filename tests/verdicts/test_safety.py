@@ -1,7 +1,5 @@
 """Small specs on which a shortcut of the compiler or the cache would give a wrong verdict."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import accordant

@@ -1,7 +1,5 @@
 """Values are counted as a decoder would make them, without making them."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import msgspec

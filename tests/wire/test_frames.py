@@ -1,7 +1,5 @@
 """Frames come out as they went in, however the stream is cut; what is none is refused."""
 
-from __future__ import annotations
-
 import pytest
 from accordant_runtime.wire.frames import FrameError, FrameReader, frame
 from hypothesis import given

@@ -1,7 +1,5 @@
 """Who can say what to whom, and which nodes can be named where."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Messages survive the wire, and nothing that its type does not allow gets in."""
 
-from __future__ import annotations
-
 from random import Random
 from typing import Any
 

@@ -1,7 +1,5 @@
 """There is always room for a higher number, whatever others have sent."""
 
-from __future__ import annotations
-
 import time
 from typing import Any
 

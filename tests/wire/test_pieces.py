@@ -1,7 +1,5 @@
 """Large messages come out of their pieces whole; what is no sequence of pieces is refused."""
 
-from __future__ import annotations
-
 import pytest
 from accordant_runtime.wire.fragments import BEGINNING, PIECE, Assembler, Large, cut
 from accordant_runtime.wire.frames import FrameError, FrameReader

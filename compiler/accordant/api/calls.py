@@ -1,7 +1,5 @@
 """What every function of the API does around its pipeline."""
 
-from __future__ import annotations
-
 import os
 import threading
 from collections.abc import Callable, Iterator

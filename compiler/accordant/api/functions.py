@@ -1,7 +1,5 @@
 """The functions of the API. Each checks its arguments, and imports and runs its pipeline."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from pathlib import Path
 from types import ModuleType

@@ -1,7 +1,5 @@
 """Settings of the whole process. Every command needs these, so they import little."""
 
-from __future__ import annotations
-
 import gc
 from collections.abc import Iterator
 from contextlib import contextmanager

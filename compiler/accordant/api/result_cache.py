@@ -5,8 +5,6 @@ imports, the settings, and the files of Accordant and the solvers. Only reports 
 not change are stored.
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 import re
@@ -93,7 +91,7 @@ def lookup(
 def _content(path: Path) -> bytes | None:
     try:
         return path.read_bytes()
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return None
 
 

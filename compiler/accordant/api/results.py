@@ -3,8 +3,6 @@
 A result is a view of a document. One from the cache is printed without decoding that.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from functools import cached_property

@@ -8,8 +8,6 @@ the present question: a digest of all the data that the prover was given, and of
 `prove/cache_keys.py` says what a seal leaves out, and why. Only proofs are stored.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Iterable, Set
 from pathlib import Path

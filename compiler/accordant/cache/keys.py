@@ -8,8 +8,6 @@ Only source locations are left out. Adding a comment above `on Vote` moves the h
 the key of its action. Changing its guard from `>` to `>=` changes the key.
 """
 
-from __future__ import annotations
-
 import os
 import platform
 import sys

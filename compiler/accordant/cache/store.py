@@ -9,8 +9,6 @@ block to a tally file. When the tally reaches an eighth of the limit, the least 
 entries are deleted until that eighth is free again.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import time

@@ -1,7 +1,5 @@
 """The checker's rules as clauses for Z3, each of which knows the instances that it comes from."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, replace

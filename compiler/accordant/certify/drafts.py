@@ -1,7 +1,5 @@
 """What a verification has proved, and the prover's unsat cores."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Set
 from dataclasses import dataclass
 from graphlib import CycleError, TopologicalSorter

@@ -1,7 +1,5 @@
 """Evidence for one obligation at a time, the cheapest first."""
 
-from __future__ import annotations
-
 import time
 from collections import Counter
 from collections.abc import Iterator
@@ -291,6 +289,6 @@ class Finder:
             try:
                 search = Refinement(signature, clauses, {*encoder.binders, *built}, attempt.seed)
                 found = search.run(attempt.how, until)
-            except (SyntaxError, RecursionError):  # a term is too deep for Python's compiler
+            except SyntaxError, RecursionError:  # a term is too deep for Python's compiler
                 return None
         return None if found is None else replace(evidence, instances=as_hints(clauses, found))

@@ -4,8 +4,6 @@ The model has a value for each term that occurs in these. A predicate is false o
 instance that needs another value of a function counts as false, and as one that makes new terms.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping, Set
 from dataclasses import dataclass, field
 from typing import Any, Final, TypeAlias

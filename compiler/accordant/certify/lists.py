@@ -6,8 +6,6 @@ A law is instantiated only for concatenations, slices and binders that occur alr
 introduces new positions but no new lists.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from itertools import product

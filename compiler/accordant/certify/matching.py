@@ -1,7 +1,5 @@
 """The instances that refute a query, read from a proof that Z3 finds by E-matching."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterable, Iterator
 from itertools import islice, product

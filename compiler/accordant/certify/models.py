@@ -4,8 +4,6 @@ Instances that make no new terms come first, then those with the oldest terms (G
 Complete Instantiation for Quantified Formulas in Satisfiability Modulo Theories, 2009).
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Set
 from fractions import Fraction

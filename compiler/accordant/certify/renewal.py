@@ -4,8 +4,6 @@ Its hints may have been found for the obligations of an earlier proof rule. Most
 Where one does not, new hints are searched for, starting from the hypotheses that the old one names.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass
 

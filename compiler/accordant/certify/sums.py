@@ -1,7 +1,5 @@
 """Which laws about sums to ask for, and with which keys."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Sequence, Set
 from itertools import combinations, islice, permutations, product
 from math import prod

@@ -4,8 +4,6 @@ A clause is instantiated where the atoms that it assumes occur. Its other variab
 the terms that it reads, or range over the *noticed* terms: the closed ones, and witnesses.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass
 from itertools import islice, product

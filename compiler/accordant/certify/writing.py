@@ -1,7 +1,5 @@
 """A certificate for what a verification has proved, and the checker's verdict on it."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress

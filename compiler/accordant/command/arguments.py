@@ -1,7 +1,5 @@
 """The command line's parser, with its options for settings."""
 
-from __future__ import annotations
-
 import argparse
 from collections.abc import Sequence
 from dataclasses import MISSING, fields

@@ -1,7 +1,5 @@
 """`accordant library` and `accordant example`: the bundled specs and programs."""
 
-from __future__ import annotations
-
 import argparse
 import os
 import re

@@ -1,7 +1,5 @@
 """`accordant cache`: show the cache's size, or clear it."""
 
-from __future__ import annotations
-
 import argparse
 import json
 

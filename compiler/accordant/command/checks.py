@@ -1,7 +1,5 @@
 """The commands that give verdicts: each runs its pipeline, and prints the results."""
 
-from __future__ import annotations
-
 import sys
 from argparse import Namespace
 from collections.abc import Callable, Sequence

@@ -1,7 +1,5 @@
 """`accordant check`, which runs no pipeline, and so loads neither the API nor the reports."""
 
-from __future__ import annotations
-
 import sys
 from argparse import Namespace
 

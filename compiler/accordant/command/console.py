@@ -1,7 +1,5 @@
 """What the commands print, and how: results to standard output, progress to a terminal."""
 
-from __future__ import annotations
-
 import os
 import re
 import sys

@@ -1,7 +1,5 @@
 """`accordant explain`: the long form of diagnostics."""
 
-from __future__ import annotations
-
 import argparse
 
 from accordant.errors import UsageError

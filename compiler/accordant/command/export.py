@@ -1,7 +1,5 @@
 """`accordant export`: a spec in another tool's language."""
 
-from __future__ import annotations
-
 import argparse
 
 from accordant.frontend import compile_file

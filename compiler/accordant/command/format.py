@@ -1,7 +1,5 @@
 """`accordant fmt`: specs in the one layout."""
 
-from __future__ import annotations
-
 import argparse
 import sys
 from pathlib import Path

@@ -1,7 +1,5 @@
 """`accordant guide`: the language on a few pages, or a topic of its reference."""
 
-from __future__ import annotations
-
 import argparse
 
 from accordant import library

@@ -1,7 +1,5 @@
 """`accordant init`: a protocol that is proved, a test of it and a CI file, to begin with."""
 
-from __future__ import annotations
-
 import argparse
 import os
 import re

@@ -1,7 +1,5 @@
 """`accordant lsp`: the language server, with the verdicts that are kept from before."""
 
-from __future__ import annotations
-
 import argparse
 import logging
 import os

@@ -9,8 +9,6 @@ This module is small, so that `main` is there before the rest of the program is 
 command loads what it needs.
 """
 
-from __future__ import annotations
-
 import argparse
 import gc
 import io

@@ -1,7 +1,5 @@
 """`accordant mcp`: the server for coding agents."""
 
-from __future__ import annotations
-
 import argparse
 import os
 import sys

@@ -1,7 +1,5 @@
 """The groups in which `--help` lists the options of each long command."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from accordant_common.command_line.groups import COMMON

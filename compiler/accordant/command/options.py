@@ -4,8 +4,6 @@ A command is imported when it is run: a proof that comes from the cache need not
 simulator, nor a simulation for the solver.
 """
 
-from __future__ import annotations
-
 import argparse
 from collections.abc import Callable
 from functools import cache

@@ -4,8 +4,6 @@ Installers record the source of a package in `direct_url.json` (PEP 610). Accord
 index, so a requirement by name alone would fail, or install somebody else's package.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Mapping
@@ -47,7 +45,7 @@ def installed_requirement() -> Requirement:
     try:
         record = json.loads(distribution("accordant").read_text("direct_url.json") or "{}")
         return requirement(record)
-    except (PackageNotFoundError, ValueError):
+    except PackageNotFoundError, ValueError:
         return requirement({})
 
 

@@ -1,7 +1,5 @@
 """Where the results of a command go: the terminal, JSON, an HTML page, and reports for CI."""
 
-from __future__ import annotations
-
 import json
 import os
 import sys

@@ -6,8 +6,6 @@ are begun before the command is: an unwritable file is reported at once, and a r
 earlier run is not taken for that of one that was killed.
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import sys

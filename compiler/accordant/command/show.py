@@ -1,7 +1,5 @@
 """`accordant show`: the middle of the compiler, as text."""
 
-from __future__ import annotations
-
 import argparse
 import sys
 from collections.abc import Iterator

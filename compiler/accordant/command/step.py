@@ -1,7 +1,5 @@
 """`accordant step`: an execution of a small cluster, taken by hand."""
 
-from __future__ import annotations
-
 import argparse
 import sys
 from collections.abc import Callable, Iterator, Mapping

@@ -1,7 +1,5 @@
 """`accordant step --web`: the report's page, served on loopback, with steps to choose from."""
 
-from __future__ import annotations
-
 import os
 import secrets
 import sys

@@ -1,7 +1,5 @@
 """`accordant try-lemmas`: verdicts on candidate lemmas, and on a spec's claims with their help."""
 
-from __future__ import annotations
-
 from argparse import Namespace
 
 from accordant.api.calls import calling

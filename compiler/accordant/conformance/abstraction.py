@@ -11,8 +11,6 @@ as sets of rows. Integers, lists and maps are computed and need no carrier. A no
 mapped by the layouts, which say where a variable lies in the model's symbols.
 """
 
-from __future__ import annotations
-
 import enum
 from bisect import bisect_left
 from collections.abc import Hashable, Iterable, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Queries about the model's actions: their picks, triggers, fields and assumptions."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Mapping, Set
 from dataclasses import dataclass
 from typing import assert_never

@@ -7,8 +7,6 @@ changed in the same rows in the same way, it is so after it. Where a comparison 
 fails, the caller compares everything, and that decides.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Collection, Hashable, Mapping
 from typing import Any

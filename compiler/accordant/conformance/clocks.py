@@ -1,7 +1,5 @@
 """The clocks of a run, in the terms of the model. Readings are in nanoseconds."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from accordant_runtime.contract import REAL_TIME, NodeId

@@ -4,8 +4,6 @@ A run without a violation says something only about the steps in it. So a monito
 that were taken, the events that no handler took, and those that an assumption of the spec blocked.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field

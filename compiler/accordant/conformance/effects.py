@@ -5,8 +5,6 @@ when it has happened before. Here both sides are multisets. Order counts only am
 on one timer, where it decides whether the timer runs. Delays are no part of the model.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
 from functools import partial

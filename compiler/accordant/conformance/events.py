@@ -1,7 +1,5 @@
 """A step's event and the messages that it sends, as parameters and rows of the model."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Hashable, Mapping, Sequence
 from dataclasses import dataclass

@@ -4,8 +4,6 @@ The nearest action is the handler of the same event that comes closest: one that
 leads to another state, or else the one with the fewest false conditions (`false_conjuncts`).
 """
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 

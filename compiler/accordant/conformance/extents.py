@@ -1,7 +1,5 @@
 """The extent that a run's carriers need. It is cached: computing it walks the whole model."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from functools import lru_cache
 

@@ -5,8 +5,6 @@ silent from then on. So a recording is checked on the union of all members. A no
 to the members that it knows; to the model, its messages to the others were sent and lost.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterable, Sequence
 from contextlib import suppress

@@ -8,8 +8,6 @@ must then be equal to it, and the step's messages, outputs and timer operations 
 reference.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Hashable, Mapping, Sequence
 from collections.abc import Set as AbstractSet

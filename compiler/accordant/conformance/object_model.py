@@ -1,7 +1,5 @@
 """A spec's `object` as the model of a client history, whose values are decoded without loss."""
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Mapping, Sequence
 from itertools import count
 from typing import Any, cast

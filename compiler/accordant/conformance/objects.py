@@ -1,7 +1,5 @@
 """Checks the requests and outputs of a run against the sequential objects of its spec."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Hashable, Iterator, Mapping
 from typing import Any, Final
 

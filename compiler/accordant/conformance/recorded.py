@@ -5,8 +5,6 @@ those whose commit is missing. Each file is checked by itself here; `trace.py` c
 nodes' traces fit together.
 """
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import json

@@ -4,8 +4,6 @@ What is drawn of a field's type need not be a value of the spec: of an ordered t
 least value has none and all others have one.
 """
 
-from __future__ import annotations
-
 from random import Random
 from typing import Any
 

@@ -3,8 +3,6 @@
 It runs the generated code, so its values are those that `PlainCodec` reads from other programs.
 """
 
-from __future__ import annotations
-
 from collections.abc import Hashable
 from copy import deepcopy
 from dataclasses import dataclass

@@ -12,8 +12,6 @@ states are then known, and what is left is to match calls with records and to pl
 Each group of a service is an object of its own. Their orders are found separately, and then merged.
 """
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
 from dataclasses import dataclass

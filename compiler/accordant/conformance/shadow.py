@@ -5,8 +5,6 @@ recorded ones, its variables are the node's. Where they differ, the durable vari
 the recorded writes, and the others from the code.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import replace
 from typing import Any

@@ -4,8 +4,6 @@ A shared function is total, so its rows are added as its arguments come up: when
 and for integers, which have no carrier, when a formula first asks for them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Hashable, Iterator, Mapping, Sequence
 from functools import partial
 from itertools import islice, product

@@ -9,8 +9,6 @@ volatile state are left out. Where only one node's data is at hand, a clause is 
 values of its variables that concern no other node.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping
 from typing import Any
 

@@ -13,8 +13,6 @@ break that, a change could come in unnoted at the second place; `changes.Tracker
 everything now and then, too.
 """
 
-from __future__ import annotations
-
 from collections.abc import Hashable
 from typing import Any
 

@@ -30,8 +30,6 @@ A property is evaluated in the states of the merged execution. Not all of these 
 instant of the run; but each is a state of an execution of the model, and there it must hold.
 """
 
-from __future__ import annotations
-
 import math
 from collections import Counter, deque
 from collections.abc import Callable, Mapping, Sequence

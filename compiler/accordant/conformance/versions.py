@@ -4,8 +4,6 @@ A trace has each step in the types of the version that took it, and a received m
 conversion. The check runs on the composition of the versions (`simulation/mixed.py`).
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """The verdicts of an audit as its document."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Final, Literal

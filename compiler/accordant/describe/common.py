@@ -1,7 +1,5 @@
 """The parts that all documents share."""
 
-from __future__ import annotations
-
 import os
 import shlex
 import subprocess

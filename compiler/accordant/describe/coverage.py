@@ -1,7 +1,5 @@
 """The results of `coverage` as a document."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Collection, Mapping, Sequence
 

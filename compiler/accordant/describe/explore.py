@@ -1,7 +1,5 @@
 """The result of `explore` as a document."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from accordant.describe import common

@@ -1,7 +1,5 @@
 """Handlers and branches that a check has not run, in words."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable
 from typing import Final
 

@@ -1,7 +1,5 @@
 """A path that is taken by hand, for the explorer's page."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from itertools import product

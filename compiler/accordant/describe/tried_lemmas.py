@@ -1,7 +1,5 @@
 """What a report on a spec with candidate lemmas says about each of them, and about its claims."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Sequence
 from typing import Final
 

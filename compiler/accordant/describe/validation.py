@@ -1,7 +1,5 @@
 """The verdicts of translation validation as a part of a document."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from accordant.document import modules as doc

@@ -6,8 +6,6 @@ a handler or property may do), `E4xx` of quorums and assumptions, `E5xx` of use 
 options); `W` codes are warnings.
 """
 
-from __future__ import annotations
-
 from enum import Enum
 
 

@@ -6,8 +6,6 @@ and goes on; the driver stops after the first stage that found an error, with
 `SpecError` carrying them all.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 from enum import Enum

@@ -4,8 +4,6 @@ The classes that a spec and its model consist of are `Struct`s: so many dataclas
 a second to define, each time that a command starts.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Container, Iterator
 from operator import attrgetter
 from typing import Any, ClassVar, Final

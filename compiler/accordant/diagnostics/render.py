@@ -12,8 +12,6 @@ would obey instead of show is replaced. Colour marks the same parts that the lay
 nothing is lost without it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from rich.cells import cell_len

@@ -5,8 +5,6 @@ stage of the compiler, so that a verdict about the model can point at the line i
 This module knows nothing of the language.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from functools import lru_cache
 

@@ -1,7 +1,5 @@
 """The error for a spec that is nested more deeply than Python can follow."""
 
-from __future__ import annotations
-
 from msgspec import Struct
 from msgspec.structs import astuple
 

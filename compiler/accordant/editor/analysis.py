@@ -4,8 +4,6 @@ A spec with mistakes is analysed as far as it can be understood, so that an edit
 the middle of a line that is being written.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial

@@ -1,7 +1,5 @@
 """What the server offers an editor, said before the compiler is loaded."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from lsprotocol import types

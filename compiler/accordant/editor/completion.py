@@ -5,8 +5,6 @@ a misspelt one; the parser says which keywords could stand there. Where the line
 end is tried that makes it a line.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Final
 

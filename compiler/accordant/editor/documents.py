@@ -4,8 +4,6 @@ An answer is asked of a *view*: the present text with the last analysis. While t
 text, places that have not changed since are found by where they went.
 """
 
-from __future__ import annotations
-
 import asyncio
 import ctypes
 import gc

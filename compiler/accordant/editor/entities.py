@@ -4,8 +4,6 @@ The syntax tree says what is declared at the top and in roles. Local names come 
 which knows their types.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Code actions: the edits that diagnostics carry, and those that respell a spec for its proof."""
 
-from __future__ import annotations
-
 import re
 
 from lsprotocol import types

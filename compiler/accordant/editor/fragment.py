@@ -4,8 +4,6 @@ That is a handler with the lines it stands under, another line of a role, or a d
 other lines are left empty, so every place is where it was.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 

@@ -1,7 +1,5 @@
 """Semantic highlighting: each word by what it refers to, which no pattern of letters can tell."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from typing import Final

@@ -4,8 +4,6 @@ What was changed lies in one declaration, or some in a row; these alone are read
 known of the other lines stays, and goes where these have gone.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from accordant.diagnostics import Diagnostic, Diagnostics, Source, Span

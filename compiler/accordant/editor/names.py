@@ -1,7 +1,5 @@
 """Answers about the name at a place: what it is, where it is declared and used, another for it."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from pathlib import Path

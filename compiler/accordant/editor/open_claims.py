@@ -1,7 +1,5 @@
 """The failing step and the undecided obligations of each open claim, as `verify` words them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """The outline of a spec: its declarations, and what is in its roles."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from typing import assert_never
 

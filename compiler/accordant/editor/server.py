@@ -4,8 +4,6 @@ An editor waits for the first answer, which says what can be asked. So the compi
 it, and this module knows the session by its type alone.
 """
 
-from __future__ import annotations
-
 import gc
 import sys
 import threading

@@ -5,8 +5,6 @@ shows at its leisure (outline, colours, lenses) waits for the analysis of the pr
 user waits for does not.
 """
 
-from __future__ import annotations
-
 import asyncio
 import tempfile
 from collections.abc import Callable, Sequence

@@ -4,8 +4,6 @@ An editor counts lines from 0 and columns in units of an encoding, mostly UTF-16
 is two. The compiler counts both from 1 and in characters, and knows only lines that end in `\\n`.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_right
 from collections.abc import Callable
 from functools import cached_property

@@ -1,7 +1,5 @@
 """Verdicts as an editor shows them: a line above each claim, made of the report of `verify`."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace

@@ -4,8 +4,6 @@ The text is laid into a folder of its own under the name that the file has in th
 report is the one that `accordant verify` keeps of that file, and either finds the other's.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os

@@ -11,8 +11,6 @@ Calls count as what they expand to, so extracting a function does not change the
 Ghosts are erased here and not by `simplify.py`, so that the emitter is free to change.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field

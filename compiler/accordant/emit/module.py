@@ -1,7 +1,5 @@
 """The whole module: header, types, messages, roles and tables, in the order of the spec."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from pathlib import Path, PurePosixPath

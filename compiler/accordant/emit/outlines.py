@@ -1,7 +1,5 @@
 """A module's tables and helpers depend on the types and literals of a spec, but not of outlines."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from msgspec.structs import replace

@@ -1,7 +1,5 @@
 """Writing generated modules to their files: whole or not at all."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from contextlib import ExitStack
 from pathlib import Path

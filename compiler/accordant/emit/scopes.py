@@ -1,7 +1,5 @@
 """The names of one generated module: what every declared thing of a spec is called in it."""
 
-from __future__ import annotations
-
 import dataclasses
 import keyword
 from dataclasses import dataclass

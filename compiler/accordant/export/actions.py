@@ -1,7 +1,5 @@
 """Actions as TLA+ definitions: guards, primed variables, and the priority among handlers."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from accordant.export import notation as tla

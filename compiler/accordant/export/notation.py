@@ -4,8 +4,6 @@ Every line of an expression after its first is indented relative to where the ex
 it stays inside any bulleted list that it is put into.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Final, NamedTuple
 

@@ -6,8 +6,6 @@ map it uses a set that contains every value that satisfies the formula, which st
 Every expression is total, so the order of evaluation does not matter.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass

@@ -17,8 +17,6 @@ The parts of a spec become:
   them.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager

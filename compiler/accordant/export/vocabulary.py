@@ -5,8 +5,6 @@ is a function of its *keys*: the node, and the keys of maps. If a relation has f
 value at the keys is the set of their rows. So an option is a set of at most one element.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Hashable, Iterator, Sequence
 from itertools import count

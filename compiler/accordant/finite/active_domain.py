@@ -1,7 +1,5 @@
 """Domain independence: whether a formula can observe values that occur nowhere in a state."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from accordant.finite.runs.sweeps import swept_above

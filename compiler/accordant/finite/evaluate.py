@@ -8,8 +8,6 @@ Variables over integers, lists and maps are guarded (see `integers` and `bounds`
 contains the values that matter will do as their carrier.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from functools import lru_cache
 from itertools import product

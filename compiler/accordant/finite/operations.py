@@ -5,8 +5,6 @@ a set's element is the empty row. These values need not be in the carrier of the
 only the range of an instance (see `domains.collections`).
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from functools import lru_cache
 from itertools import chain

@@ -6,8 +6,6 @@ state over the same elements that agrees in these cells gives the same value. Re
 show only the relevant state; no verdict depends on it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import islice

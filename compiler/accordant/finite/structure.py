@@ -1,7 +1,5 @@
 """Finite first-order structures: a state of the model, with its rigid symbols."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Hashable, Mapping, Set
 from dataclasses import dataclass

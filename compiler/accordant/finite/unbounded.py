@@ -16,8 +16,6 @@ evaluated once more, with as many further ones as variables over them are in sco
 Further sets also have further opaque elements.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from functools import cached_property, reduce

@@ -4,8 +4,6 @@ The prover often decides an obligation quickly from a minimal set, but not with 
 `prove/hypotheses/advice.py` names a spec that needs this.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 

@@ -1,7 +1,5 @@
 """The lemma sources that run Houdini on candidates that hold in samples. They suit any model."""
 
-from __future__ import annotations
-
 import random
 from abc import abstractmethod
 from collections.abc import Collection, Iterable, Mapping

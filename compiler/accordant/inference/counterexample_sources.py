@@ -1,7 +1,5 @@
 """The lemma sources for models without integers, guided by counterexamples to induction."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterable
 from contextlib import suppress
 from functools import partial

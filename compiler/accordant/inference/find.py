@@ -15,8 +15,6 @@ Nothing here is a verdict. The result is text for a spec, and whoever uses it ha
 with it like any other.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from contextlib import closing, suppress
 from dataclasses import replace

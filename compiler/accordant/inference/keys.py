@@ -5,8 +5,6 @@ step that mentions one changes only that value's rows. The values then do not in
 and lemmas need only one. That leaves fewer states and fewer coincidences.
 """
 
-from __future__ import annotations
-
 from functools import lru_cache
 
 from accordant.model.formulas.substitute import bound_variables

@@ -4,8 +4,6 @@ The cores are a dependency graph. A set of claims is inductive if all their obli
 discharged and it is closed under that graph, which `self_supporting` finds as a greatest fixpoint.
 """
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Iterable, Iterator
 from typing import Generic, Protocol, TypeAlias, TypeVar
 

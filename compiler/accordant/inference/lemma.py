@@ -1,7 +1,5 @@
 """Lemmas: universally quantified clauses, stored as the literals that never all hold."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from functools import cached_property
 from itertools import combinations

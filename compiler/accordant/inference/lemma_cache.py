@@ -4,8 +4,6 @@ Most still hold after an edit or a timeout. They are only candidates: they are t
 samples, and proved if anything depends on them.
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Iterable, Iterator, Sequence
 from typing import TypeAlias

@@ -1,7 +1,5 @@
 """The rule that ends inference when nothing has improved for a while."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 

@@ -5,8 +5,6 @@ formula, over stand-ins for the histories. `Links.term` turns it into a formula 
 of the model, and `Links.query` is the inverse.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from functools import lru_cache
 from itertools import product

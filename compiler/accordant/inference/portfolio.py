@@ -4,8 +4,6 @@ The seed decides which lemmas come first, and some lead nowhere. Each search is 
 core, and the first success ends the others. The caller still verifies the result.
 """
 
-from __future__ import annotations
-
 import pickle
 import sys
 from collections.abc import Callable
@@ -116,5 +114,5 @@ def main() -> None:
         job: _Job = pickle.load(sys.stdin.buffer)
         pickle.dump(find(job.model, job.options), target)
         target.flush()
-    except (EOFError, BrokenPipeError):
+    except EOFError, BrokenPipeError:
         return

@@ -7,8 +7,6 @@ intersect too.
 Needed by benchmarks/edits/election.accord.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass
 from itertools import combinations_with_replacement

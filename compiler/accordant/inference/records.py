@@ -3,8 +3,6 @@
 All sources start from these. Some extend a row, as by the request that a vote answers.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator
 from itertools import chain, islice, product
 from typing import Literal, TypeAlias

@@ -1,7 +1,5 @@
 """What a few random executions suggest, such as simple numeric facts. These are only guesses."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from functools import cached_property
 

@@ -3,8 +3,6 @@
 The shape of a spec decides their order and shares of the work, but excludes none that can read it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, replace
 from functools import partial

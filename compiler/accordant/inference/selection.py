@@ -4,8 +4,6 @@ See `prove.lemmas.fixpoint` for the loop. Only the candidates in an unsat core b
 result is that of plain Houdini, but unused candidates cost no proof.
 """
 
-from __future__ import annotations
-
 from abc import abstractmethod
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from functools import cache

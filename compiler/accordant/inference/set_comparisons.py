@@ -4,8 +4,6 @@
 in every state, so the lemmas of the new model hold in the old one.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 

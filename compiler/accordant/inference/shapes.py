@@ -3,8 +3,6 @@
 The language cannot mention a tag or a blank, so lemmas state one case at a time.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Sequence
 from itertools import chain, islice, product
 from typing import assert_never

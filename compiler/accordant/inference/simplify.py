@@ -7,8 +7,6 @@ since the lemmas are verified on the spec itself.
 Needed by `COUNTED_ELECTION` in tests/inference/test_simplify.py.
 """
 
-from __future__ import annotations
-
 import dataclasses
 import re
 from collections.abc import Iterable, Iterator, Sequence

@@ -1,7 +1,5 @@
 """The base class of all lemma sources, and their shared problem, options and result."""
 
-from __future__ import annotations
-
 import math
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence

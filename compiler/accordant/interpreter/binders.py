@@ -1,7 +1,5 @@
 """Quantifiers, comprehensions and generators: the expressions that bind variables."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 from functools import partial
 from itertools import groupby, zip_longest

@@ -1,7 +1,5 @@
 """Calls: of functions, definitions and histories, of constructors, and of what is built in."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Values of one version as values of another. Types and their parts correspond by name."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from accordant.interpreter.scope import Scope

@@ -1,7 +1,5 @@
 """The values of a type in an instance, and which sets are quorums."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterator, Sequence
 from itertools import combinations, product
 from math import inf, prod

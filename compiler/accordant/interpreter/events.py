@@ -1,7 +1,5 @@
 """Formulas about events: `sent`, `pending`, `requested`, `output`, `before` and `repeated`."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from accordant.interpreter.binders import event_row

@@ -1,7 +1,5 @@
 """Names, literals, fields, indices and operators."""
 
-from __future__ import annotations
-
 import operator
 from collections.abc import Callable
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """What a protocol does: its initial state, its steps, and its claims."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from fractions import Fraction

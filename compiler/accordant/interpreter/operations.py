@@ -1,7 +1,5 @@
 """Linearizability: the operations of an execution, and the ghosts of linearization points."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from math import inf

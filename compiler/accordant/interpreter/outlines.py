@@ -1,7 +1,5 @@
 """What an `invariant` statement claims of the tasks that wait in the rest of its block."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from itertools import dropwhile
 

@@ -1,7 +1,5 @@
 """Patterns."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from typing import TypeAlias
 

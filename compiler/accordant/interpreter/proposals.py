@@ -4,8 +4,6 @@ Each execution draws its own small pool of numbers and its own weights for the k
 that values coincide, and some executions are calm and others full of faults.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from fractions import Fraction
 from itertools import count, islice

@@ -5,8 +5,6 @@ Each class of the syntax tree has one rule, registered with `meaning`. Types are
 the same text has several meanings, as `{}`, `s + e` and `i - 1` do. Nothing is checked here.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import singledispatch

@@ -1,7 +1,5 @@
 """Random executions, for a fixed amount of work, in search of a violated claim."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
@@ -55,7 +53,7 @@ def limited(meter: Meter, work: int) -> Iterator[None]:
     meter.limit = meter.spent + work
     try:
         yield
-    except (OutOfWork, RecursionError):
+    except OutOfWork, RecursionError:
         raise Undecided("it takes too much work") from None
     finally:
         meter.limit = 1 << 62
@@ -250,7 +248,7 @@ class _Searcher:
             try:
                 with limited(self.meter, self.work // 10):
                     states.append(self.machine.take(states[-1], step, choose))
-            except (Impossible, Undecided):
+            except Impossible, Undecided:
                 continue
             except Failed as failure:
                 if _assertion(failure) == name:

@@ -1,7 +1,5 @@
 """A spec's declarations by name, with those that it imports."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Container, Iterator, Sequence
 from fractions import Fraction

@@ -1,7 +1,5 @@
 """Instances, states, and the frame in which an expression is evaluated."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from fractions import Fraction

@@ -8,8 +8,6 @@ To resume, they are entered again at these positions, from the outside in. Each 
 outlines that stand before its position.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import replace
 from functools import singledispatch

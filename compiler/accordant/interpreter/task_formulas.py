@@ -3,8 +3,6 @@
 A name that a task binds in several places is undecided while one of them is in scope.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from typing import Any, TypeAlias
 

@@ -6,8 +6,6 @@ that has not run by then is *abandoned*: it is lost, or it joins a multiset, fro
 *land* once. So is one that a crash leaves behind, or that is *delayed* while its task still waits.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from functools import partial

@@ -1,7 +1,5 @@
 """An execution as text."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from accordant.interpreter import domains

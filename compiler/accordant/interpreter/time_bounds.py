@@ -1,7 +1,5 @@
 """`timers late …`, `messages within …` and `age(…)`. Ages are in milliseconds of real time."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from fractions import Fraction
 from itertools import product

@@ -11,8 +11,6 @@ evaluated as usual. An operation on an unknown has one of three outcomes:
 A result that is returned is therefore exact, with no analysis of the formula.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from itertools import count, islice
 from math import inf

@@ -13,8 +13,6 @@ Of a longer chain, only the last upgrade is run. A node may first start in any v
 are executions of the chain too, in the instances that all versions allow.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from itertools import combinations, product
@@ -297,7 +295,7 @@ class Upgrade(Machine):
             return
         try:
             seen = self._migrated(state, node, "upgrade")
-        except (Undecided, Failed):
+        except Undecided, Failed:
             seen = dict.fromkeys(state.variables[node], _UNKNOWN) | {CLOCK: older.get(node, CLOCK)}
         if not (role.never_crashes or role.stops):
             volatile = [v.name.text for v in role.variables if v.kind == "volatile"]

@@ -13,8 +13,6 @@
 No value holds a string, so sets are iterated in the same order in every process.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, replace
 from typing import Any, Final, TypeAlias
@@ -115,7 +113,7 @@ class Map:
     def __getitem__(self, key: Value) -> Value:
         try:
             return self.entries.get(key, self.default)
-        except (Split, Undecided):  # the key has an unknown part, and so no hash
+        except Split, Undecided:  # the key has an unknown part, and so no hash
             return next((value for k, value in self.entries.items() if key == k), self.default)
 
     def __eq__(self, other: object) -> bool:
@@ -135,7 +133,7 @@ def member(value: Value, collection: Value) -> bool:
     """Return `value in collection`, also if the value has an unknown part."""
     try:
         return value in collection
-    except (Split, Undecided):
+    except Split, Undecided:
         return any(value == element for element in collection)
 
 

@@ -5,8 +5,6 @@ these folders here. Each can be named where a file is expected: `accordant verif
 that name goes first.
 """
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 from typing import Final

@@ -4,8 +4,6 @@ The text is diagnostics.md, beside this file. A section is a code and its title,
 first example gives the diagnostic, and the second does not.
 """
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass
 from functools import cache

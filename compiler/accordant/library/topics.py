@@ -1,7 +1,5 @@
 """The manual by topic. A topic is a page or a section, named after its heading."""
 
-from __future__ import annotations
-
 import re
 from typing import Final
 

@@ -35,8 +35,6 @@ executions, and each claim means the same. The abstraction only adds interpretat
 Which types are chosen affects only whether a proof is found; see `_Inference.payloads`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import Any, Final, assert_never

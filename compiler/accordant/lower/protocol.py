@@ -14,8 +14,6 @@ nodes stand still that in truth go on. A node of a role that `stops` is `Down` f
 has crashed; its variables stay what they were, for formulas that speak of what it did.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from functools import cached_property

@@ -1,7 +1,5 @@
 """The check that a spec, and every file that it names, lies in the server's folder."""
 
-from __future__ import annotations
-
 import os
 from contextlib import suppress
 from pathlib import Path

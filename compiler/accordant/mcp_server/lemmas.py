@@ -1,7 +1,5 @@
 """The tool `try_lemmas`. Unlike the command, it goes on if a lemma does not compile."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

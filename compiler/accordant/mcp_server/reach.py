@@ -1,7 +1,5 @@
 """How far a verdict reaches: what a document establishes, and what it does not."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 
 from accordant.document import proofs, runs

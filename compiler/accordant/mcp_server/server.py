@@ -1,7 +1,5 @@
 """The protocol's side: lists the tools, and runs each job in a process that it can end."""
 
-from __future__ import annotations
-
 import os
 import signal
 import tempfile
@@ -181,7 +179,7 @@ async def _run(
                         elif message.text != known:
                             known = message.text
                             due = now  # a verdict or a failing step is sent at once
-            except (anyio.IncompleteRead, anyio.BrokenResourceError, anyio.DelimiterNotFound):
+            except anyio.IncompleteRead, anyio.BrokenResourceError, anyio.DelimiterNotFound:
                 return _stopped("the job ended early; it may have run out of memory", known)
             finally:
                 with suppress(ProcessLookupError, PermissionError):

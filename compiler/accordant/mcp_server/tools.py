@@ -1,7 +1,5 @@
 """The tools' arguments and their answer. Docstrings and descriptions are what an agent reads."""
 
-from __future__ import annotations
-
 from typing import Annotated, Any, Final, NamedTuple, TypeAlias
 
 from msgspec import Meta, Struct, to_builtins

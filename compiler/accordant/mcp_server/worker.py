@@ -1,7 +1,5 @@
 """A job's process. It reads the job, and writes lines of JSON: its progress, then the answer."""
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

@@ -3,8 +3,6 @@
 `liveness/additions.py` and `liveness/found_steps.py` make the steps.
 """
 
-from __future__ import annotations
-
 from typing import Any, Literal
 
 from msgspec import Struct

@@ -1,7 +1,5 @@
 """The application's answers in a step: which of them decide a guard, and which are the same."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from msgspec.structs import replace

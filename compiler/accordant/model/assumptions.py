@@ -9,8 +9,6 @@ messages.
 has neither an entry nor a reason why it needs none.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass

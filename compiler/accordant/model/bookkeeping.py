@@ -1,7 +1,5 @@
 """Which lemmas are about the variables that only the translation of tasks has."""
 
-from __future__ import annotations
-
 import re
 from functools import lru_cache
 from typing import Final

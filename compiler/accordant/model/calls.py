@@ -3,8 +3,6 @@
 `typecheck/tasks/rewrite.py` has their meaning. Safety needs nothing from here.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from accordant.diagnostics import Span

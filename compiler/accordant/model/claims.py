@@ -1,7 +1,5 @@
 """What a model claims, by kind and by name."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator
 
 from accordant.model.system import Model, Property

@@ -1,7 +1,5 @@
 """Timers, and clocks with bounded drift. `lower.environment.clocks` says why this is sound."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from typing import Final
 

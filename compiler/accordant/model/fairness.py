@@ -14,8 +14,6 @@ event that stays `awaited` in a tail is taken or postponed by some step of it. T
 | `stable`, `races` | time on a stable network, and the order of timers |
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 from functools import cached_property
 

@@ -8,8 +8,6 @@ implies `body'`, and `body'` implies `body or g`, wherever the guard holds. That
 also added to the model as an invariant, so every engine can use it, and the prover proves it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 
 from msgspec.structs import replace

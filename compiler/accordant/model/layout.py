@@ -8,8 +8,6 @@ without knowing how lowering chose the symbols.
 parts in order. *Stored* shapes describe where a variable is kept.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from itertools import islice
 from typing import Literal, TypeAlias, TypeVar, Union

@@ -1,7 +1,5 @@
 """Links with more guarantees than the default network, which may lose, duplicate and reorder."""
 
-from __future__ import annotations
-
 from typing import Literal
 
 from msgspec import Struct

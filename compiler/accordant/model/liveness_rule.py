@@ -34,8 +34,6 @@ Each of these arguments is about a single step, which is why a safety prover can
 awaited, and when the tail can begin with an empty network.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from itertools import groupby
 from typing import TypeAlias

@@ -1,7 +1,5 @@
 """How the ghosts of linearization points are written in a spec."""
 
-from __future__ import annotations
-
 from msgspec import Struct
 
 from accordant.model.layout import Flat

@@ -3,8 +3,6 @@
 Their claims are ordinary assertions and invariants of the model, so no engine needs this table.
 """
 
-from __future__ import annotations
-
 from accordant.diagnostics import Span
 from accordant.diagnostics.placed import Placed
 

@@ -3,8 +3,6 @@
 Such a guard has all earlier steps of the proof, of which one obligation needs few.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 
 from accordant.model.system import Model

@@ -1,7 +1,5 @@
 """Scenarios: executions that a spec says exist."""
 
-from __future__ import annotations
-
 from msgspec import Struct
 
 from accordant.diagnostics import Span

@@ -15,8 +15,6 @@ the result. So an invariant of the result is one of the model, but a counterexam
 These two are not trusted: inference searches in them, and its lemmas are verified on the model.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence, Set
 from itertools import islice

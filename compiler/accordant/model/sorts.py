@@ -11,8 +11,6 @@ a default, so mypy reports each place that a new kind leaves open.
 - `truncated`: an instance holds only some of its elements, and a missing one can block a step.
 """
 
-from __future__ import annotations
-
 from typing import TypeAlias, TypeVar, Union, final
 
 from accordant.diagnostics import Span

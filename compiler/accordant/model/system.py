@@ -18,8 +18,6 @@ quorums of what is no node, and `set T.member` elements to a set; `faulty R` hol
 nodes of a role with Byzantine faults that are faulty.
 """
 
-from __future__ import annotations
-
 from typing import ClassVar, Literal, TypeAlias, Union
 
 from msgspec import Struct

@@ -5,8 +5,6 @@ Equality is structural. Build terms with the functions at the end of this module
 what was asked for in every structure.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from functools import lru_cache
 from typing import Literal, TypeAlias, Union, assert_never, final

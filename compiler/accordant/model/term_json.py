@@ -5,8 +5,6 @@ their names in the model. Sums and comprehensions have no form, since their laws
 type checker has seen that they are finite.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any, Final, assert_never, get_args
 

@@ -6,8 +6,6 @@ it, and parentheses stand only where they are needed. From loosest to tightest: 
 `+` and `-`, then `*`, `//` and `%`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from typing import assert_never
 

@@ -1,7 +1,5 @@
 """Quorums, fault limits and facts, and the linear arithmetic of their thresholds."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Literal, TypeAlias, Union
 

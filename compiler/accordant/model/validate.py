@@ -5,8 +5,6 @@ user's. Checking costs little, and finds a slip of lowering at once instead of a
 says nothing.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping
 from collections.abc import Set as AbstractSet

@@ -5,8 +5,6 @@ Then the unfinished ones get further attempts, small ones more than large ones. 
 order: no report relies on it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
 from itertools import chain

@@ -7,8 +7,6 @@ earlier one. In the end there is one for each minimal set of actions that suffic
 as far as the search can tell. Crashes are actions too, and are removed first.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Iterator, Sequence
 

@@ -4,8 +4,6 @@ Without clocks, the model lets any timer fire. Generated code does not, so a cou
 needs no such step is the better one.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from msgspec.structs import replace

@@ -4,8 +4,6 @@ Its first look is always taken in this process. After that it has a process of i
 more than one job, and workers search with further seeds. Their executions are replayed here.
 """
 
-from __future__ import annotations
-
 import math
 import pickle
 import sys

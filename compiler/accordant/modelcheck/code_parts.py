@@ -6,8 +6,6 @@ the claim. A *sensor* for a part is an action that changes nothing, and is enabl
 generated code would run that part. Graphs, searches and proofs all ask about sensors.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence, Set
 from enum import Enum, auto
 from typing import NamedTuple

@@ -6,8 +6,6 @@ with that list, by the symbols and literals on its sides. The compiler's own com
 those that keep an index within its list, are not on the list.
 """
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Iterator, Sequence, Set
 from typing import NamedTuple
 

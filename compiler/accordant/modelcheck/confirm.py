@@ -5,8 +5,6 @@ it: each state, guard and update of the finished execution is compared with the 
 `liveness.confirm_fairness` does the same for the fairness of a lasso.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from typing import TypeVar
 

@@ -5,8 +5,6 @@ execution overwrites it before anything reads it. A follower's old votes are an 
 there cannot affect any step, so the model keeps its executions if it is the initial one.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Sequence
 
 from msgspec.structs import replace

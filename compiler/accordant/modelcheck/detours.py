@@ -6,8 +6,6 @@ enough to be renewed. A bug is often only a few steps away from one of them.
 Needed by tests/coverage/test_broken_lemmas.py.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 
 from accordant.model.system import Model

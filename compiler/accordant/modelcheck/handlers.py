@@ -1,7 +1,5 @@
 """The handlers of a spec, as far as a check has to have run them before its pass means much."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 
 from msgspec.structs import replace

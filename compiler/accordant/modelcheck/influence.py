@@ -10,8 +10,6 @@ remains of it is as fair as before and avoids the goal as before. On a stable ne
 delays every timer, so there all that some guard reads matters.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import NamedTuple
 

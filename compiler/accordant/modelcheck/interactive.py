@@ -4,8 +4,6 @@ An execution begins once all nodes have started, as scenarios do. The steps on o
 the generated code: of several handlers that accept an event, only the first takes it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from copy import copy
 from dataclasses import dataclass

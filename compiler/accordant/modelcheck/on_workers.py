@@ -3,8 +3,6 @@
 The pieces are short, since the obligations of the proof wait for the same workers.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from concurrent.futures import Future
 from contextlib import closing, contextmanager, suppress

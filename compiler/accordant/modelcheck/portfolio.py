@@ -11,8 +11,6 @@ is shown only if breadth-first search and the solver do not soon find one as sho
 evaluator, which must agree on each step and on the violation.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import closing
 from dataclasses import dataclass, field

@@ -4,8 +4,6 @@ Walks vary as in swarm testing (Groce and others, 2012): each omits some actions
 the others. Limits count work (see `deadline`), so no result depends on the machine's speed.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from random import Random
 from typing import TypeAlias

@@ -3,8 +3,6 @@
 The reference evaluator checks the finished ones: see `confirm`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from itertools import pairwise
 

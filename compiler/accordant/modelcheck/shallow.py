@@ -3,8 +3,6 @@
 It is a short novelty search. That it finds nothing means nothing.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable
 
 from accordant.model.system import Model

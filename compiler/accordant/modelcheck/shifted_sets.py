@@ -6,8 +6,6 @@ step only has sets that a message carries or that it computes from values in use
 could have any number of members in a gap, and so measure its width.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterable
 from typing import cast
 

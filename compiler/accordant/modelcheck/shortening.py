@@ -1,7 +1,5 @@
 """Removes the steps, nodes and values that a counterexample does not need."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from functools import partial
 

@@ -1,7 +1,5 @@
 """Removes the steps that an execution does not need, by delta debugging."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from typing import TypeVar
 

@@ -4,8 +4,6 @@ The steps of a call are requests, whose guards say that their fields are the sto
 the stored answer. As it stands, that compares readings. But the fields are only names for them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Set
 
 from msgspec.structs import replace

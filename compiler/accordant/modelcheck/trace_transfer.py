@@ -4,8 +4,6 @@ Each process has its own copy of the model, so actions and parameters are sent b
 accepts a counterexample only after replaying it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 

@@ -7,8 +7,6 @@ That model is finite. `retimed` puts the ticks back into one of its executions, 
 the renumbering of positions by `finite.domains.links.compacted`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 
 from msgspec.structs import replace

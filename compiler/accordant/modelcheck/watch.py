@@ -1,7 +1,5 @@
 """Checks the claims after each step of a search that runs on the evaluator."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 
 from accordant.deadline import spend

@@ -11,8 +11,6 @@ it were written there. They are made in its definition. If the name has several 
 one would hide the others, so each use is also replaced by an edited copy of the value.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from functools import partial

@@ -1,7 +1,5 @@
 """The comments `# unclaimed: REASON`, which accept that no claim needs some code."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass

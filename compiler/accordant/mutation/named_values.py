@@ -1,7 +1,5 @@
 """The values that a spec has named, with `let`, `function` or `const`, and the uses of each."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """The outputs that no claim mentions. The code could make them at any time, with any values."""
 
-from __future__ import annotations
-
 from accordant.mutation.marks import marks_of
 from accordant.typecheck.tree import checked, find_nodes
 

@@ -1,7 +1,5 @@
 """Places in the text of a spec, and the text and the types that are there."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 from typing import Final, TypeAlias, get_args

@@ -9,8 +9,6 @@ Handlers have priorities: a step is skipped if an earlier handler accepts its ev
 would store a value outside the instance's range ends in `left_range`, not in `successor`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 

@@ -3,8 +3,6 @@
 The compiler is the first that works of `cc`, `gcc`, `clang` and the package `ziglang`.
 """
 
-from __future__ import annotations
-
 import ctypes
 import os
 import shutil
@@ -147,9 +145,7 @@ def load_beside(package: str, *names: str) -> ctypes.CDLL | None:
         return None
 
 
-def _compile(
-    command: Sequence[str], texts: Sequence[str], library: Path
-) -> Generator[None, None, None]:
+def _compile(command: Sequence[str], texts: Sequence[str], library: Path) -> Generator[None]:
     """Compile texts to a library, at the same time if there are several cores.
 
     It yields whenever it would wait for the compiler.

@@ -1,7 +1,5 @@
 """Lists and maps in C: the tables of their ranges, and calls of the functions in values.h."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import assert_never
 

@@ -4,8 +4,6 @@ A search runs for a given amount of work and can then be continued. It has memor
 thread for each core that it may use. With one thread it always stops at the same state.
 """
 
-from __future__ import annotations
-
 import ctypes
 import tempfile
 from collections.abc import Collection, Iterator

@@ -8,8 +8,6 @@ program is first compiled without optimization, and again only if the graph turn
 Both programs number the states alike and count the same work, so no result depends on the change.
 """
 
-from __future__ import annotations
-
 import ctypes
 import math
 import time

@@ -5,8 +5,6 @@ range, and then the values outside it that the guards give. A loop over lists or
 latter alone, unless the variable is an input: a range of lists is too large to go through.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence, Set
 from functools import partial
 

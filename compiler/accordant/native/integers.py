@@ -6,8 +6,6 @@ overflow: each term's magnitude is bounded when it is written, and an instance w
 too large is refused.
 """
 
-from __future__ import annotations
-
 from math import prod
 from typing import cast
 

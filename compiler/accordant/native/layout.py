@@ -9,8 +9,6 @@ The rows of a relation are ordered so that those of the acting node are adjacent
 finds its messages and variables in a few words.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Collection, Hashable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace

@@ -3,8 +3,6 @@
 `modelcheck.liveness.new_values` says what they mean, and graph.h takes them as `applied` does.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Final

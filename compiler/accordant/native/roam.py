@@ -1,7 +1,5 @@
 """Samples the reachable states of an instance by random walks and novelty search; see roam.c."""
 
-from __future__ import annotations
-
 import ctypes
 from array import array
 from collections.abc import Iterable

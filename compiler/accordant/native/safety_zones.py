@@ -11,8 +11,6 @@ The search covers each execution, with any lengths of ticks and any first readin
 A step that needs a value which its class lacks is left out, and the instance reports a limit.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection
 
 from accordant.finite.structure import Structure

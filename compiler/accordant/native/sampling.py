@@ -8,8 +8,6 @@ exactly the same successors.
 The evaluator has no zones, so the steps that read or advance time are not compared.
 """
 
-from __future__ import annotations
-
 import ctypes
 from collections import Counter
 from collections.abc import Iterable, Mapping, Set

@@ -3,8 +3,6 @@
 A large protocol is split into two files, which are compiled in parallel.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import lru_cache

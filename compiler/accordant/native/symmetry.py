@@ -5,8 +5,6 @@ if it preserves the rigid symbols and the initial state. It is enough to test th
 adjacent elements, since they generate all permutations. symmetry.h does the reduction.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Mapping, Sequence
 from functools import partial
 from itertools import pairwise

@@ -8,8 +8,6 @@ process. An action whose loops are arranged differently in some instance gets an
 With integers, lists or maps, tables are part of the support code, so nothing is shared.
 """
 
-from __future__ import annotations
-
 import ctypes
 import re
 import threading

@@ -6,8 +6,6 @@ a word per element. A test for a quorum is then one table lookup. Integers are t
 places (see `integers`). Lists and maps outside their range are numbered after it (see values.h).
 """
 
-from __future__ import annotations
-
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Mapping, Sequence
 from math import inf, prod

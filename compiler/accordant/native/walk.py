@@ -1,7 +1,5 @@
 """The tables of an instance by which the random walks of walk.h choose their steps."""
 
-from __future__ import annotations
-
 import ctypes
 from array import array
 from collections import defaultdict

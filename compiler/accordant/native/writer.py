@@ -7,8 +7,6 @@ hold, the loop scans its rows. Independent components become separate existence 
 This code is not trusted: the evaluator replays each counterexample, and tests compare the states.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """The translation of an instance with clocks into one with zones; see `zones`."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from functools import reduce
 from itertools import product

@@ -1,7 +1,5 @@
 """The values that each class of integers can hold in an instance with zones."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import dataclass
 from itertools import product

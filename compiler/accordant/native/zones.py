@@ -8,8 +8,6 @@ zone. A tick adds an instant, and forgets those that no stored reading refers to
 a violation counts only once it has real times.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """The kinds of options: how a value is read on the command line, and checked in the API."""
 
-from __future__ import annotations
-
 import math
 import os
 import re

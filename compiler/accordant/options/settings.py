@@ -2,8 +2,6 @@
 
 # ruff: noqa: RUF009  # `option` returns a `field`
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import MISSING, dataclass, field, fields
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The names of the engines of a proof. `pipeline/proof/stages/` says when each one runs."""
 
-from __future__ import annotations
-
 from enum import StrEnum
 
 

@@ -1,7 +1,5 @@
 """`build`: a Python module for a proved spec."""
 
-from __future__ import annotations
-
 import os
 import shlex
 from collections.abc import Mapping, Sequence
@@ -204,7 +202,7 @@ def _relative(one: Compiled, target: Path) -> str:
 def _read(path: Path) -> str | None:
     try:
         return path.read_text(encoding="utf-8")
-    except (OSError, UnicodeDecodeError):
+    except OSError, UnicodeDecodeError:
         return None
 
 

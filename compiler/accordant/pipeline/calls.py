@@ -1,7 +1,5 @@
 """A running pipeline's connection to its caller, and to the processes that it may use."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """`check-adapter`: whether a place behaves like the declaration of its service."""
 
-from __future__ import annotations
-
 import asyncio
 import shlex
 import time
@@ -65,7 +63,7 @@ def check_adapter(
             raise UsageError(str(error)) from None
         except Unknown as error:
             raise UsageError(f"cannot read {service}: {error}") from None
-        except (TimeoutError, OutOfTime):
+        except TimeoutError, OutOfTime:
             reason = "time"
     file = str(source.__file__ if isinstance(source, ModuleType) else source)
     document = adapter_check(check, file, reason, time.monotonic() - began)

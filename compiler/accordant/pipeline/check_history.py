@@ -1,7 +1,5 @@
 """`check-history`: whether a client history is linearizable."""
 
-from __future__ import annotations
-
 import re
 import time
 from collections.abc import Sequence
@@ -81,7 +79,7 @@ def _model(settings: HistorySettings) -> tuple[str, Model]:
     if settings.initial is not None:
         try:
             initial.append(DECODER.decode(settings.initial))
-        except (ValueError, TypeError, RecursionError):
+        except ValueError, TypeError, RecursionError:
             raise UsageError("--initial takes JSON text, such as 0, null or '\"text\"'") from None
     return settings.model, Cell(settings.model, False, initial)
 

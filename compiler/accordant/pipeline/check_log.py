@@ -1,7 +1,5 @@
 """`check-trace` on logs: trace validation of another program's log against the model."""
 
-from __future__ import annotations
-
 import os
 import runpy
 import sys

@@ -1,7 +1,5 @@
 """`check-proof`: check a certificate. Nothing of the prover is imported."""
 
-from __future__ import annotations
-
 import re
 import time
 from collections.abc import Iterator

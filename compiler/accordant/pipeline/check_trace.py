@@ -1,7 +1,5 @@
 """`check-trace`: trace validation of a recorded run against the model."""
 
-from __future__ import annotations
-
 import os
 import time
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """`coverage`: prove a spec, and then judge each small edit of its code; see `mutants.py`."""
 
-from __future__ import annotations
-
 import tempfile
 import time
 from collections.abc import Generator, Iterator, Sequence
@@ -150,9 +148,7 @@ def _results(proof: Proof, edits: Sequence[Edit], jobs: int, call: Call) -> dict
     return results
 
 
-def _judged(
-    proof: Proof, edits: Sequence[Edit], jobs: int
-) -> Generator[tuple[Edit, EditResult], None, None]:
+def _judged(proof: Proof, edits: Sequence[Edit], jobs: int) -> Generator[tuple[Edit, EditResult]]:
     """Yield edits with their results in any order, until the time limit."""
     if not edits:
         return

@@ -1,7 +1,5 @@
 """`explore`: explicit-state model checking of finite instances."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 from time import monotonic

@@ -1,7 +1,5 @@
 """`export`: a spec as a TLA+ module, and one of its instances as a configuration for TLC."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass

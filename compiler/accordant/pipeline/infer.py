@@ -1,7 +1,5 @@
 """`infer`: the inductive invariants that a spec's proof needs, and proofs of its liveness."""
 
-from __future__ import annotations
-
 import dataclasses
 from collections.abc import Sequence
 from functools import partial

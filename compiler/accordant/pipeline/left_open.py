@@ -4,8 +4,6 @@ The option changes no verdict. So whatever cites an open claim still sees that i
 and nothing in the cache can make a build without the option pass.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Sequence
 from difflib import get_close_matches

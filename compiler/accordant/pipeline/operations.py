@@ -1,7 +1,5 @@
 """`explore` of a spec that claims linearizability: its model, with a limit on the operations."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """What is known of a spec while `verify` still works on it."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from functools import cache, partial
 

@@ -1,7 +1,5 @@
 """A role, object or service as a sequential model, and what its handlers say of its requests."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The option `--size`: numbers of nodes and values, and values of parameters, for a model."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace

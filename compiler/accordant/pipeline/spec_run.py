@@ -1,7 +1,5 @@
 """What the parts of a command share while they work on one spec."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Generic, TypeVar
 

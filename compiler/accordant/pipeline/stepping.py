@@ -1,7 +1,5 @@
 """`step`, for the terminal and the browser: where a path starts, and how it is saved."""
 
-from __future__ import annotations
-
 import pathlib
 import re
 from itertools import zip_longest

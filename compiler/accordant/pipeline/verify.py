@@ -4,8 +4,6 @@
 `run_stages` is its loop. `upgrades/modes.py` does the same for an upgrade.
 """
 
-from __future__ import annotations
-
 import dataclasses
 import time
 from collections.abc import Callable, Iterator, Sequence

@@ -27,8 +27,6 @@ its quantifiers. `finite` tells cvc5 to try finite models, and `ignores` has the
 guard's conjuncts that are left out. With `columns`, options are encoded as functions.
 """
 
-from __future__ import annotations
-
 from typing import Any, Final, Literal, TypeAlias
 
 import msgspec

@@ -9,8 +9,6 @@ The list of obligations also comes from the model. One that a certificate forget
 one whose process dies is undecided.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import closing

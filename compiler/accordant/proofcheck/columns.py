@@ -11,8 +11,6 @@ has values for `has` and the functions with which each atom keeps its truth. So 
 model, the rewritten query has one too.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Set
 
 from accordant.model import term as t

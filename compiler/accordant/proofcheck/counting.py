@@ -12,8 +12,6 @@ and `n - a` others. The second takes `b` of the former and `c` of the latter. A 
 Quorums may also be of values that are not nodes. There may be infinitely many of these.
 """
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Iterator, Sequence
 from dataclasses import dataclass
 from itertools import count, product

@@ -1,7 +1,5 @@
 """cvc5 in a process of its own, because it can run on past its step and time limits."""
 
-from __future__ import annotations
-
 import faulthandler
 import pickle
 import subprocess

@@ -9,8 +9,6 @@ transfer is another. The certificate asks for the law that compares the two. The
 every law, so unsat holds of them too. But sat may only mean that a law is missing.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from typing import assert_never

@@ -13,8 +13,6 @@ solver thus need not guess instances, which is where a second solver would often
 New symbols are named after the digest of their formula, so equal formulas share them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from typing import Final, cast

@@ -4,8 +4,6 @@ Each law is a formula that holds for all values of its free variables.
 `tests/proofcheck/test_laws.py` evaluates them all with the reference evaluator.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import reduce
 from typing import assert_never

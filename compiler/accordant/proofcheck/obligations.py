@@ -6,8 +6,6 @@ its updates. A corollary instead follows from other properties in every state. F
 hold in every state; `counting` decides them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from functools import cached_property

@@ -5,8 +5,6 @@ If `p` implies `x = v`, and `x` is not free in `v`, then `exists x: p` is `p[v/x
 each column, becomes a sum over their keys.
 """
 
-from __future__ import annotations
-
 from accordant.model import term as t
 from accordant.model.term import Term, Var
 from accordant.proofcheck.terms import rewritten, substitute

@@ -1,7 +1,5 @@
 """SMT-LIB terms as nested tuples, the symbols that they use, and scripts."""
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Final, TypeAlias, Union

@@ -3,8 +3,6 @@
 Limits count the solver's steps, so an answer seldom depends on how busy the machine is.
 """
 
-from __future__ import annotations
-
 import hashlib
 import math
 import time

@@ -7,8 +7,6 @@ the executions and the claims as they are. A lemma may also be a term. Any close
 model will do, since it becomes one more property, with obligations of its own.
 """
 
-from __future__ import annotations
-
 import dataclasses
 import hashlib
 import json
@@ -171,7 +169,7 @@ def of_liveness(
         raise Refused(f"the proof of `{name}` assumes `{missing}`, which it does not cover")
     try:
         problem = reduced(model, additions.extended(model, claim, steps, lemmas).claim)
-    except (LookupError, ValueError, SpecError):
+    except LookupError, ValueError, SpecError:
         raise Refused(f"its additions do not fit the proof of `{name}`") from None
     subject = Subject(problem, given=frozenset(p.name for p in model.properties))
     return subject, tuple(one for one in omitted if not one.startswith(f"{name}: "))

@@ -1,7 +1,5 @@
 """Substitution. The checker has its own, so that it shares no bug in it with the prover."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping
 from typing import assert_never
 

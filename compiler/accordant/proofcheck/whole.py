@@ -1,7 +1,5 @@
 """Checking a certificate: the proof of the spec, and those of its liveness claims and upgrade."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
 from functools import cache, partial

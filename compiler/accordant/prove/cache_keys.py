@@ -10,8 +10,6 @@ counts without an edit here. Three things are left out, so that an edit repeats 
 - Hints, and the names of obligations and hypotheses, which are for reports.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from functools import partial
 

@@ -3,8 +3,6 @@
 Both report only what the solver has proved, so a check that is too hard goes unmentioned.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Sequence, Set
 from dataclasses import replace

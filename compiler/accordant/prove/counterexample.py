@@ -11,8 +11,6 @@ exact, unlike in the prover's abstraction. The evaluators check a result before 
 All limits count work, so the result does not depend on the machine.
 """
 
-from __future__ import annotations
-
 import typing
 from collections.abc import Iterable, Iterator, Sequence, Set
 from contextlib import suppress

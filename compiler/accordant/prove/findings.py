@@ -3,8 +3,6 @@
 All of it is hints or confirmed counterexamples. Nothing here can make a claim count as proved.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Protocol

@@ -1,7 +1,5 @@
 """One obligation and its hypotheses, before and after they are encoded."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 from functools import cached_property

@@ -23,8 +23,6 @@ digest of that text, do not depend on how the spec names its variables, on spans
 declaration. The cache files proofs under these digests.
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Callable, Container, Iterable, Mapping, Sized
 from copy import copy

@@ -1,7 +1,5 @@
 """Who is told of a verification while it runs. Nothing that an observer does steers a proof."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 from typing import Final, NamedTuple, TypeAlias

@@ -1,7 +1,5 @@
 """The settings of a verification. `findings` has what it learns, and `observer` who is told."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 

@@ -4,8 +4,6 @@ Most of a solver's time goes into instances of quantified hypotheses. Each quant
 with its hypothesis, and the solver reports each instance, so the counts are measured.
 """
 
-from __future__ import annotations
-
 import time
 from collections import Counter
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """The three parts of a request to `solve`: what it may use, how it proceeds, and when it stops."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Container
 from dataclasses import dataclass
 from math import inf

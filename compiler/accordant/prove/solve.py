@@ -16,8 +16,6 @@ orientation of an equation may depend on what it has translated before; a proof 
 hypotheses.
 """
 
-from __future__ import annotations
-
 import math
 import time
 from collections import deque
@@ -178,7 +176,7 @@ def solve(
     return [answers.get(goal) or Answer(goal, NOT_ASKED, (), 0.0) for goal in work.goals]
 
 
-_Answers: TypeAlias = Generator[tuple[Answer, float], None, None]
+_Answers: TypeAlias = Generator[tuple[Answer, float]]
 """Answers as they come, each with the work that it took."""
 
 
@@ -370,7 +368,7 @@ class _Run:
 
         return Prover(Theory.of(self._work), self._seed)
 
-    def _findings(self, waiting: deque[_Turn]) -> Generator[tuple[_Turn, Finding], None, None]:
+    def _findings(self, waiting: deque[_Turn]) -> Generator[tuple[_Turn, Finding]]:
         """Yield the findings of some turns, in any order."""
         alone = (self._pool is None and self._jobs <= 1) or len(waiting) <= _FEW
         if alone or (self._pool is None and self._effort == "normal"):

@@ -15,8 +15,6 @@ cores. A certificate has only that union, and its checker proves the whole oblig
 Needed by tests/prove/test_splitting.py.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import replace
 from itertools import product

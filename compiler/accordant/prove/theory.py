@@ -1,7 +1,5 @@
 """The prover's input that all obligations of a model share, and its result for each."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Literal, TypeAlias

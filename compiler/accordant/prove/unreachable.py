@@ -6,8 +6,6 @@ Further candidate lemmas say that a conjunct of such a guard never holds, as for
 those parts send. All of this is proved by one induction, from which whatever fails is dropped.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterator, Sequence, Set
 
 from msgspec.structs import replace

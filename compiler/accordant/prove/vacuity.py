@@ -8,8 +8,6 @@ The result for a model without errors is cached under the model's digest, as the
 redundant properties. Reading it loads no solver.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence, Set
 from dataclasses import dataclass, replace
 from math import inf

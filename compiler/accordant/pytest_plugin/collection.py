@@ -6,8 +6,6 @@ last one; so a file's tests pass only if the command would end with exit code 0,
 the undecided claims that `accordant_leave_open` names.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterable, Iterator
 from dataclasses import replace

@@ -18,8 +18,6 @@ Every pytest of whoever has installed this loads the module, so what takes long 
 imported when it is used.
 """
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable
 from functools import partial
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Tests in which the user's own code plays some nodes."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from pathlib import Path
 from random import Random

@@ -4,8 +4,6 @@ On the simulator a monitor looks at each step as it is taken; of processes the t
 when the body is done. A step that is not the model's fails the test, in a few lines.
 """
 
-from __future__ import annotations
-
 import asyncio
 import time
 import warnings

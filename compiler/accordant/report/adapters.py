@@ -1,7 +1,5 @@
 """The document of `check-adapter` as text, and as an outcome for CI."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Final
 

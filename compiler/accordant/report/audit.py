@@ -1,7 +1,5 @@
 """The document of `audit` as text, and as outcomes for CI."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from typing import Final
 

@@ -1,7 +1,5 @@
 """The report of `coverage`: as text, as outcomes for CI, and as a part of an HTML page."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 from itertools import groupby

@@ -1,7 +1,5 @@
 """The document of `check-history` as text, as an outcome for CI, and as a part of a page."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Any document in each format: as text, as outcomes for CI, and as a part of an HTML page."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import replace
 

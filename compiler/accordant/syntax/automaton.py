@@ -4,8 +4,6 @@ A stack is a linked list of states, and is never changed. So it needs no copy, a
 readings of a line can be tried before one is chosen (`recovery.py`). The table is Lark's own.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from typing import Any, TypeAlias
 

@@ -4,8 +4,6 @@ So `if not await S.f():` has no meaning of its own. Any other `await` inside an 
 and the checker reports it: what is read before it could change while the task waits.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Final
 

@@ -6,8 +6,6 @@ into `Files`, with `Name` and `Data` in place of those types. The copy is made o
 so it is checked and proved like a service that the user wrote.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

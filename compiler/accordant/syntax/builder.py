@@ -5,8 +5,6 @@ Lark calls the method named like the rule (or its alias) with what the rule's pa
 Mistakes were reported before; a `mistake` leaves nothing in the tree.
 """
 
-from __future__ import annotations
-
 import textwrap
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass

@@ -5,8 +5,6 @@ the limit, the chain becomes `(a and b) and (c and d)`, which evaluates the same
 same order. Other chains stay as they are, since their shape counts in `SPEC_SHA256`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from typing import Final, TypeAlias, cast
 

@@ -5,8 +5,6 @@ to recognise those, and must not change for any spec that they can have come fro
 programs can share it; `emit/identity.py` has the hash that identifies a protocol.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from hashlib import sha256
 from typing import Final

@@ -1,7 +1,5 @@
 """Hints for syntax errors that come from other languages: what to write instead."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 

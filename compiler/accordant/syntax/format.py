@@ -12,8 +12,6 @@ What is on a line stays on a line; all else follows from the tokens:
 Only white space changes, so a formatted spec has the tree and the model that it had.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 from itertools import pairwise

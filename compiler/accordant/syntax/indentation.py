@@ -20,8 +20,6 @@ Errors are tokens too (`Problem`), which `token_errors.py` reports: a postlex ha
 and a token keeps the error's position in the stream.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator
 from dataclasses import dataclass, field

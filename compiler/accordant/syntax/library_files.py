@@ -1,7 +1,5 @@
 """Which file an `import` means."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Container
 from pathlib import Path

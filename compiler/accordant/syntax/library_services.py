@@ -13,8 +13,6 @@ A name must mean in the copy what it means in its file. `holder[name] is some ot
 there, so it still does if a spec replaces the holder's type by an enum with such a member.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import Any, TypeAlias
 

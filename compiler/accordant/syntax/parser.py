@@ -6,8 +6,6 @@ the parser is always a text without mistakes, so a file with several is parsed t
 its tree has everything but what could not be understood.
 """
 
-from __future__ import annotations
-
 import re
 from functools import cache, lru_cache
 from importlib.resources import files

@@ -1,7 +1,5 @@
 """Lark's parser for the grammar, whose table is kept in the user's cache directory."""
 
-from __future__ import annotations
-
 import hashlib
 import io
 import sys

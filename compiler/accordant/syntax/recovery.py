@@ -12,8 +12,6 @@ mistake gives one diagnostic, and the lines after it are looked at as if it had 
 recovery, 1975; the forward trial is theirs too.)
 """
 
-from __future__ import annotations
-
 from lark import Token
 
 from accordant.diagnostics import Diagnostic, Diagnostics, Source

@@ -5,8 +5,6 @@ repair that does not help costs nothing, so what each function asks is only whet
 mistake has the look of the one it knows.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
 

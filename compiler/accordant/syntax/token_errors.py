@@ -4,8 +4,6 @@ Each is repaired if its meaning can be guessed, so that the line can still be pa
 then *broken*: further errors in it may follow from the guess, and are not reported.
 """
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass, field
 from typing import assert_never

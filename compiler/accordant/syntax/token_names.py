@@ -1,7 +1,5 @@
 """The names of tokens in messages of the form "expected …, found …"."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 
 from lark import Token

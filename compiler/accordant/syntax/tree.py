@@ -6,8 +6,6 @@ class for each of its forms, and nothing else. They are `Struct`s: so many datac
 of a second to define, each time that a command starts.
 """
 
-from __future__ import annotations
-
 from typing import Literal, TypeAlias, Union
 
 from msgspec import Struct

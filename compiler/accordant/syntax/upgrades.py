@@ -6,8 +6,6 @@ migrations, and the invariants of an upgrade, move to fields of their own in the
 `upgrade/texts.py` checks them when both versions are known.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 

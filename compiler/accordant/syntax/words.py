@@ -10,8 +10,6 @@ choice between them is made here, by looking further ahead: `{` of a comprehensi
 sender's role in `on M from n: Role:`, and `:` before the result in `operation f(): T:`.
 """
 
-from __future__ import annotations
-
 import difflib
 import re
 from collections.abc import Iterable, Sequence

@@ -6,8 +6,6 @@ the simulator does not control, the order of a set among them, the two records w
 that is reported like any violation.
 """
 
-from __future__ import annotations
-
 import time
 from collections import Counter
 from collections.abc import Callable, Generator, Iterator, Mapping
@@ -303,7 +301,7 @@ class _Seeds:
     stable: bool = True
 
 
-def _chunks(plan: Plan, pool: WorkerPool) -> Generator[_Chunk, None, None]:
+def _chunks(plan: Plan, pool: WorkerPool) -> Generator[_Chunk]:
     """Yield what comes of the seeds. After a violation no later ones are begun, if none need be."""
     found = stuck = False
 

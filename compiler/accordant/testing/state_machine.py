@@ -11,8 +11,6 @@ as new ones, where the links allow it. With clocks it also lets time pass. The s
 meets long, likely runs; this meets short, unlikely ones.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import partial

@@ -9,8 +9,6 @@ give way to another: when the faults have ended, its fifo and reliable messages 
 check of the traces covers its services: their answers and final state, and every safety property.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, replace
@@ -249,7 +247,7 @@ async def torture_randomly(
             await cluster.delivered()
         except TimeoutError as error:
             result.stuck = str(error)
-        except (ClusterFailure, NodeDown):
+        except ClusterFailure, NodeDown:
             if not cluster.deaths:
                 raise
     finally:

@@ -4,8 +4,6 @@ With all kinds of faults in a short run, little work gets done, and a bug in tha
 So some runs are long and calm, and some have one kind of fault. The seed alone decides this.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from random import Random

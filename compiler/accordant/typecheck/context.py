@@ -4,8 +4,6 @@ The rules for each kind of expression are functions in their own modules. They t
 call its `infer` for subexpressions; `expressions.py` implements that dispatch.
 """
 
-from __future__ import annotations
-
 from abc import ABC, abstractmethod
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager

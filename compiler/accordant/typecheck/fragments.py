@@ -4,8 +4,6 @@ Nothing refers to what is in a handler, a formula or a scenario. So all of these
 that are to be checked, and what is left of a spec is small.
 """
 
-from __future__ import annotations
-
 from typing import Protocol, TypeVar
 
 from msgspec.structs import replace

@@ -1,7 +1,5 @@
 """Kinds of places where an expression stands."""
 
-from __future__ import annotations
-
 from enum import Enum
 
 

@@ -6,8 +6,6 @@ So a spec is checked twice: first to see who sends what to whom, then for good. 
 for a spec without messages, unless its code or definitions speak of the variables of tasks.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 from typing import Literal, cast
 

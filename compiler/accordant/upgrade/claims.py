@@ -4,8 +4,6 @@ A claim of both versions speaks of old and new nodes, and of the past, together.
 check that only if the new version continues or converts what the old claim reads.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import TypeAlias
 

@@ -26,8 +26,6 @@ What is checked is the new version's safety, read through `views`, its claims of
 and all assertions, but not `outlines`. `claims` finds those for which that is not enough.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from dataclasses import replace as changed

@@ -7,8 +7,6 @@ would then cover too little, so such a pair of versions is refused. So are versi
 how a role fails, or on who sends a message.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from accordant.diagnostics import Span

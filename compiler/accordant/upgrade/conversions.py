@@ -5,8 +5,6 @@ name, and a missing one gets the newest default. The composition converts versio
 adds `v: int = 1` and v3 changes the default to 2, a value of v1 has 1 there, and would get 2.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from itertools import pairwise
 

@@ -1,7 +1,5 @@
 """Where a deployed cluster can differ from the composition that was proved."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from accordant.emit.interface.open_roles import fixed_roles

@@ -5,8 +5,6 @@ defaults and added members or cases. Filling in the defaults then embeds the old
 new ones, and the composition has the new type only. Any other old type stays a type of its own.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from itertools import count
 from typing import assert_never

@@ -5,8 +5,6 @@ A service never stops: it runs the calls of nodes that run, and lets any delayed
 that migrates takes no step between the stop and its migration.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 
 from msgspec.structs import replace

@@ -5,8 +5,6 @@ nodes that are not upgraded, and the new code for those that are. An unchanged `
 once, for all nodes. So the model grows only by what has changed.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterator, Sequence
 from typing import Any, TypeVar

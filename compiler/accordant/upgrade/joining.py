@@ -1,7 +1,5 @@
 """One step of a composition: an old protocol, perhaps composed itself, joined with a new one."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """Candidate invariants and facts of a composition."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from itertools import product
 from typing import Any

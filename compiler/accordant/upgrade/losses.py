@@ -6,8 +6,6 @@ links. A history that only receipts read may therefore be emptied by the stop, w
 well. A counterexample must never deliver such a message.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Set
 
 from msgspec.structs import replace

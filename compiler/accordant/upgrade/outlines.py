@@ -5,8 +5,6 @@ without harm. So it is no assertion of the composition. Its claim about waiting 
 the version's invariants, and is a candidate lemma like them.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 from msgspec.structs import replace

@@ -10,8 +10,6 @@ Types, questions and the spec's requests and outputs may skip a version. They ca
 one version to the next, apart from histories, which only formulas read.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass
 from itertools import count

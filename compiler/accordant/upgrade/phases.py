@@ -16,8 +16,6 @@ had never started is one that first starts in the new version. Roles that `stop`
 their halted nodes never migrate.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Mapping
 from typing import Any, TypeAlias, TypeVar, cast, get_args

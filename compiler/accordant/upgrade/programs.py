@@ -8,8 +8,6 @@ A rollback can meet a value that the old version lacks, such as an added member 
 implied part therefore asserts that each kept value has the old type.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import replace as changed
 from itertools import count

@@ -6,8 +6,6 @@ only because its quorum includes a majority. Such inclusions are proposed in bot
 facts that still need a proof.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from itertools import permutations, product
 

@@ -9,8 +9,6 @@ restricted to the old members, and an old handler gets the guard that its messag
 new ones.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Final, TypeAlias, TypeVar, cast

@@ -1,7 +1,5 @@
 """What composing versions gives: one protocol, and how each version corresponds to it."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Literal, TypeAlias

@@ -3,8 +3,6 @@
 Either can make a proof say less without any verdict changing.
 """
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Iterator
 from typing import Any, Final, TypeAlias
 

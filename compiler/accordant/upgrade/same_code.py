@@ -1,7 +1,5 @@
 """What goes wrong between versions with the same code, since a node can't tell them apart."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from accordant.emit.identity import spec_hash

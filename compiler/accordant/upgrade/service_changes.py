@@ -1,7 +1,5 @@
 """How a service differs between two versions, and the differences that have no upgrade."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from msgspec.structs import replace

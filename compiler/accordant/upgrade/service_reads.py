@@ -16,8 +16,6 @@ In a chain they apply only to the version before the newest, since a place refus
 once the newest has opened it. So v2 may add a member that v3 stores, although v1 lacks it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from itertools import filterfalse, takewhile
 from typing import Any, NamedTuple

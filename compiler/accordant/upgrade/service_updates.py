@@ -8,8 +8,6 @@ So the added fields are copied too. That changes no real step: whenever old code
 field of `row`, the added fields of `row` have their defaults.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 from msgspec.structs import replace

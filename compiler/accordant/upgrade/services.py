@@ -19,8 +19,6 @@ takes effect afterwards is one that was delayed just before. Since no task survi
 can share its variables wherever their names and types agree.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from typing import Any, cast
 

@@ -1,7 +1,5 @@
 """Checking what a spec says about upgrades: migrations, and invariants of the mixed cluster."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from dataclasses import replace as changed

@@ -10,8 +10,6 @@ Histories record these values. A step property compares them in the step in whic
 version, and so sees the crash and the migration.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial

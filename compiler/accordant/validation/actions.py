@@ -10,8 +10,6 @@ finding it, so `Handler.guesses` proposes values that the code has computed. A g
 it must satisfy the guard, and a wrong one only fails the proof.
 """
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import nullcontext, suppress
@@ -299,6 +297,6 @@ class Handler:
                 if fits is FALSE:
                     return None
                 row += own
-        except (Unsupported, ValueError):
+        except Unsupported, ValueError:
             return None
         return tuple(row)

@@ -5,8 +5,6 @@ unused are blank, so each value has exactly one row. A collection has one column
 which uninterpreted functions read its content.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import replace
 from typing import Final, TypeVar

@@ -9,8 +9,6 @@ A *place* is what one write addresses, such as `due[job]`, or the membership of 
 well as a wrong one.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from functools import partial
 

@@ -5,8 +5,6 @@ sequences: the messages on FIFO links, the outputs, and the operations on each t
 between these groups means nothing to a driver.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Hashable, Iterator
 from dataclasses import replace
 from functools import partial

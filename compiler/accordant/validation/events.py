@@ -1,7 +1,5 @@
 """The events of a role, and the classes by which a module and its driver exchange them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, replace
 from typing import Final

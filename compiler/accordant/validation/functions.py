@@ -1,7 +1,5 @@
 """Functions of symbolic values that both Python and the model have."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import replace
 

@@ -6,8 +6,6 @@ formulas in negation normal form and eliminate variables that an equation determ
 a term that equals what was asked for in every interpretation.
 """
 
-from __future__ import annotations
-
 import itertools
 import threading
 from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence

@@ -11,8 +11,6 @@ A taken step may assume the action's assertions, which the spec's proof establis
 need not be safe in every state, but only where the model asserts that `i` is in range.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass
 from functools import partial

@@ -1,7 +1,5 @@
 """The results of translation validation, as plain data."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Final, Literal, TypeAlias
 

@@ -4,8 +4,6 @@ Classes are found through the module's tables, as a driver finds them, and their
 by position.
 """
 
-from __future__ import annotations
-
 import ast
 from collections.abc import Iterator, Sequence
 from dataclasses import replace

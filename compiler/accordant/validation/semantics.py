@@ -5,8 +5,6 @@ every finite set exists. A set includes a quorum if its size meets the threshold
 because `validator` checks that thresholds are monotone.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace

@@ -5,8 +5,6 @@ axioms that are true of their intended meaning. So `unsat` is sound, and `sat` m
 budget counts the solver's steps and not time, so that a verdict is the same on every machine.
 """
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Which Python values stand for the values of a type of the spec."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 from typing import Final, Literal, TypeAlias
 

@@ -4,8 +4,6 @@ A role may have hundreds of variables, of which a step touches a few. A proof fr
 a proof, so the selection is not trusted.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Sequence
 

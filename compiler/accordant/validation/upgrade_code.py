@@ -10,8 +10,6 @@ Such a body means the same at the top level of a module, after the outer definit
 provided that it hides no name from those. `as_module` checks this by Python's own scope analysis.
 """
 
-from __future__ import annotations
-
 import ast
 import symtable
 from collections.abc import Iterator

@@ -26,8 +26,6 @@ examined. This must hold of each part of a step:
   that a crash leaves in the model.
 """
 
-from __future__ import annotations
-
 import ast
 import itertools
 import sys

@@ -4,8 +4,6 @@ A collection is described by terms over `variables` of its own, which stand for 
 the columns of an element or key. Nothing else has these variables free.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
 from typing import Any, Final, TypeAlias, TypeVar

@@ -5,8 +5,6 @@ type. The model's symbols are then defined by these values, so no relation betwe
 be stated or proved.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial

@@ -3,8 +3,6 @@
 `python -m docs.tooling.reference` writes the pages. tests/test_reference.py fails on a stale one.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from functools import partial
 from pathlib import Path

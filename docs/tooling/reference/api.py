@@ -3,8 +3,6 @@
 It reads the source text, so that signatures appear as they are written, on every version of Python.
 """
 
-from __future__ import annotations
-
 import ast
 import inspect
 import sys

@@ -1,7 +1,5 @@
 """The page of built-in functions, from the table that the type checker reads."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from accordant.typecheck.values.builtins import BUILTINS

@@ -1,7 +1,5 @@
 """The index of diagnostics, from the explanations that `accordant explain` prints."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from accordant.library.explanations import explanations

@@ -1,7 +1,5 @@
 """The page of limits. The table here names each constant, and the code supplies its value."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass
 from pkgutil import resolve_name

@@ -4,8 +4,6 @@ A node creates only the metrics that its spec and options need, so this reads th
 a call must have its name, help text and labels as literals; any other raises `ValueError`.
 """
 
-from __future__ import annotations
-
 import ast
 from collections.abc import Iterator
 

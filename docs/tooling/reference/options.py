@@ -1,7 +1,5 @@
 """The page of commands and options, from the parser of the command line."""
 
-from __future__ import annotations
-
 import argparse
 from collections.abc import Iterator
 

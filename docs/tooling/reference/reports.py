@@ -1,7 +1,5 @@
 """The page of JSON reports, from their JSON Schema."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator, Mapping
 from inspect import cleandoc

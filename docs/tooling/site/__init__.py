@@ -4,8 +4,6 @@ The pages are written for the repository. `sources.py` makes Sphinx's sources fr
 `conf.py` is its configuration.
 """
 
-from __future__ import annotations
-
 import shutil
 from pathlib import Path
 from tempfile import TemporaryDirectory

@@ -5,8 +5,6 @@ Sphinx's search fetches each page that it has found, to quote from it. Browsers 
 bodies of all pages, from which `excerpts.js` answers those requests.
 """
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """Highlights blocks of the language `accord`, with the keywords of the grammar, and verdicts."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from accordant.syntax.words import KEYWORDS, ROLE_WORDS, STATEMENT_WORDS

@@ -9,8 +9,6 @@ The navigation is read from docs/contents.md. Each heading of level two is a sec
 item that begins with a link is a page. An item of a numbered list keeps its number.
 """
 
-from __future__ import annotations
-
 import posixpath
 import re
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The help of a command with many options: they come in groups, under a short usage line."""
 
-from __future__ import annotations
-
 from argparse import Action, ArgumentParser, HelpFormatter
 from collections.abc import Iterable, Mapping
 from typing import Any, Final

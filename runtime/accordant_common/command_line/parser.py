@@ -1,7 +1,5 @@
 """A parser of command lines that suggests corrections."""
 
-from __future__ import annotations
-
 import argparse
 import re
 from collections.abc import Callable, Sequence

@@ -4,8 +4,6 @@ A terminal gets one line that is redrawn, and a log gets a new line now and then
 quickly prints nothing. A thread does the printing, so work that is stuck shows as such.
 """
 
-from __future__ import annotations
-
 import shutil
 import sys
 import threading

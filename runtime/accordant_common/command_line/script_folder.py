@@ -1,7 +1,5 @@
 """Keeps the folder of an installed command off the path on which modules are found."""
 
-from __future__ import annotations
-
 import os
 import sys
 

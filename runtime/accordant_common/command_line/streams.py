@@ -4,8 +4,6 @@
 project would be left half written, and a second `init` would refuse to complete it.
 """
 
-from __future__ import annotations
-
 import os
 import sys
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """The address of a Dask scheduler, as users write it. Reading one does not import Dask."""
 
-from __future__ import annotations
-
 import re
 
 

@@ -3,8 +3,6 @@
 A piece of a worker that is lost is answered by another: that is the scheduler's part.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import socket

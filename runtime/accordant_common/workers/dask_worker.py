@@ -4,8 +4,6 @@ The solver and the simulator work in processes of their own there, as they do at
 crashes takes no worker with it, and threads of a worker do not wait for each other.
 """
 
-from __future__ import annotations
-
 import threading
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Which build of Accordant this is, so that one machine can tell whether another has the same."""
 
-from __future__ import annotations
-
 import hashlib
 from importlib.metadata import PackageNotFoundError, version
 from importlib.util import find_spec

@@ -1,7 +1,5 @@
 """A pool of processes on this machine."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager

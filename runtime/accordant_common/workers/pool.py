@@ -5,8 +5,6 @@ one piece after another. Pieces are taken from an iterator when there is somebod
 whoever makes them can stop at what was found, and put into each what is known by then.
 """
 
-from __future__ import annotations
-
 import math
 import pickle
 import time
@@ -91,7 +89,7 @@ class WorkerPool(ABC):
         deadline: float = math.inf,
         halves: bool = False,
         stop: Future[bytes | None] | None = None,
-    ) -> Generator[tuple[Piece[P], A | Lost], None, None]:
+    ) -> Generator[tuple[Piece[P], A | Lost]]:
         """Yield each piece with its answer, as they come.
 
         The next piece is taken in this thread, when somebody is free. `deadline`, of

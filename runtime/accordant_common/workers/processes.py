@@ -1,7 +1,5 @@
 """The processes of one job on one machine: begun when needed, used again, replaced at their end."""
 
-from __future__ import annotations
-
 import os
 import pickle
 import subprocess
@@ -83,7 +81,7 @@ class _Process:
         try:
             pickle.dump(message, self._process.stdin)
             self._process.stdin.flush()
-        except (OSError, ValueError):
+        except OSError, ValueError:
             return False
         return True
 
@@ -94,7 +92,7 @@ class _Process:
             return None
         try:
             answer: bytes = pickle.load(self._process.stdout)
-        except (EOFError, OSError, ValueError, pickle.UnpicklingError):
+        except EOFError, OSError, ValueError, pickle.UnpicklingError:
             return None
         return answer
 

@@ -6,8 +6,6 @@ All messages are pickles of pickles, so that who stands between need not know wh
 the `Job`, then each piece, which is answered before the next is looked at.
 """
 
-from __future__ import annotations
-
 import gc
 import os
 import pickle

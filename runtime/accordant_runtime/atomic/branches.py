@@ -6,8 +6,6 @@ The local value ends with the transaction. The session's value appears only if t
 which can be seen even after a later transaction has failed.
 """
 
-from __future__ import annotations
-
 import os
 import secrets
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """`accordant commit`: the commands that sweep, list what is in doubt, and look after copies."""
 
-from __future__ import annotations
-
 import argparse
 import json
 import logging

@@ -4,8 +4,6 @@ A site has no table of ours. Its physical clone has its identity, but its dump h
 any unrelated database. Such a member `is_created`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import closing
 from typing import TypeAlias

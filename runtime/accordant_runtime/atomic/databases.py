@@ -1,7 +1,5 @@
 """The public class of atomic commit."""
 
-from __future__ import annotations
-
 import logging
 import os
 from collections.abc import Mapping

@@ -1,7 +1,5 @@
 """A connection of Django as a participant, on psycopg 2 or 3."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from importlib import import_module

@@ -1,7 +1,5 @@
 """The exceptions of atomic commit."""
 
-from __future__ import annotations
-
 from accordant_common.errors import AccordantError
 
 

@@ -14,8 +14,6 @@ lock on its row would not do, since overlapping proposals could keep `advance` w
 `purge` needs no such lock: it deletes only below the horizon, where proposals only read.
 """
 
-from __future__ import annotations
-
 import secrets
 from collections.abc import Collection, Mapping
 from contextlib import suppress

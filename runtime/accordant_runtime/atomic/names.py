@@ -11,8 +11,6 @@ In the same way it shows that a log is an old primary. After the variant digit `
 UUID of ours has, follow 4 digits of the log's timeline, and 6 of a hash of its lineage.
 """
 
-from __future__ import annotations
-
 import re
 from hashlib import sha256
 from typing import Any, Final

@@ -1,7 +1,5 @@
 """The subcommands and options of `accordant commit`."""
 
-from __future__ import annotations
-
 from argparse import SUPPRESS, ArgumentParser
 from typing import Final
 

@@ -1,7 +1,5 @@
 """The application's connections in a transaction, and what they have in common."""
 
-from __future__ import annotations
-
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Sequence
 from typing import Protocol

@@ -4,8 +4,6 @@ Behind a pooler the threads take turns on one connection. In session mode, a sec
 for ever for a server connection that the application holds, and a client cannot find out the mode.
 """
 
-from __future__ import annotations
-
 import os
 import select
 import threading

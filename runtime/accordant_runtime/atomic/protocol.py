@@ -5,8 +5,6 @@ application's connection. The roles have no durable state and send no messages, 
 new node of the proof, and one that is dropped has crashed.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable, Mapping
 from typing import Any, Final

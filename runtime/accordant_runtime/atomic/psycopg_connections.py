@@ -1,7 +1,5 @@
 """A psycopg connection as a participant."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from contextlib import AbstractContextManager, suppress
 from typing import Any, Final

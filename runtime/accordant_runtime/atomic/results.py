@@ -1,7 +1,5 @@
 """What the methods of `Databases` return."""
 
-from __future__ import annotations
-
 import enum
 from dataclasses import dataclass
 from datetime import datetime, timedelta

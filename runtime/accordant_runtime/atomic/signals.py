@@ -4,8 +4,6 @@ It can have any class and arise anywhere, so drivers, the protocol and the code 
 would take it for a failure of their own. Only a wrapper around the handler can tell them apart.
 """
 
-from __future__ import annotations
-
 import os
 import signal
 import threading
@@ -25,7 +23,7 @@ try:
     import ctypes
 
     _sigaction = ctypes.PyDLL(None).sigaction if os.name == "posix" else None
-except (ImportError, OSError, AttributeError):  # a Python without ctypes, or a static build
+except ImportError, OSError, AttributeError:  # a Python without ctypes, or a static build
     _sigaction = None
 
 

@@ -1,7 +1,5 @@
 """The databases that take part, which the spec calls sites, as our own connections reach them."""
 
-from __future__ import annotations
-
 import math
 import os
 import time

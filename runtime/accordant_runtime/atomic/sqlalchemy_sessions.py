@@ -4,8 +4,6 @@ A session's listeners are on the class, since adding them to each would cost mor
 They ignore a session that is not in one of our transactions.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from contextlib import closing, contextmanager, suppress
 from typing import Any, Final
@@ -162,7 +160,7 @@ class _Driver:
             raise UsageError(_ENDED)
         try:
             yield connection
-        except (DBAPIError, connection.dialect.loaded_dbapi.Error, GeneratorExit):
+        except DBAPIError, connection.dialect.loaded_dbapi.Error, GeneratorExit:
             raise
         except BaseException:
             connection.invalidate()  # an unread answer must not pass for that of a later statement

@@ -1,7 +1,5 @@
 """Finishing the transactions of dead processes, as nodes of the spec's role `Sweeper`."""
 
-from __future__ import annotations
-
 import logging
 import threading
 import time

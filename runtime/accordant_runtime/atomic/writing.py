@@ -4,8 +4,6 @@ Behind a pooler, each open transaction holds a server connection, and blocks can
 our own connections are used only before the first branch begins, and after the last has ended.
 """
 
-from __future__ import annotations
-
 import logging
 import sys
 import time
@@ -66,7 +64,7 @@ class Writer:
                 finally:
                     self.signals.watch(self._release_all)
                 raise
-        except (OutcomeUnknown, SplitTransaction):
+        except OutcomeUnknown, SplitTransaction:
             raise
         except BaseException as error:
             correction = self._correction(error)

@@ -13,8 +13,6 @@ A backup of Raft that is taken over the network has only the leader's directory
 (host/backups/backup.py), and becomes a new cluster (cluster/recovery.py).
 """
 
-from __future__ import annotations
-
 import asyncio
 import re
 import shutil
@@ -278,7 +276,7 @@ def read_manifest(backup: Path) -> Manifest:
     """Return what a backup is of; `ClusterFailure` if it is none."""
     try:
         manifest = msgspec.json.decode((backup / MANIFEST).read_bytes(), type=Manifest)
-    except (OSError, msgspec.MsgspecError):
+    except OSError, msgspec.MsgspecError:
         raise ClusterFailure(
             f"{backup} is not a backup: its {MANIFEST} is missing or incomplete"
         ) from None

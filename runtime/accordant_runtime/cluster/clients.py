@@ -9,8 +9,6 @@ decided whether it is linearizable. Every fourth operation writes a key that nob
 writes; all of those that were acknowledged have to be there in the end.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from contextlib import suppress

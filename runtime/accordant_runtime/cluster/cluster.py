@@ -9,8 +9,6 @@ Whatever ends the `async with` stops all processes; they also end when this one 
 that happens.
 """
 
-from __future__ import annotations
-
 import asyncio
 import dataclasses
 import shutil

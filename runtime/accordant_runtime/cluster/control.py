@@ -3,8 +3,6 @@
 Whoever may open the directory's socket may do all of it; the socket is its owner's alone.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import socket
@@ -113,7 +111,7 @@ class ControlServer:
                 return
             writer.write(msgspec.json.encode(await self._answer(text)) + b"\n")
             await writer.drain()
-        except (OSError, ValueError):
+        except OSError, ValueError:
             pass  # who asked has gone, or says too much at once
         finally:
             writer.close()

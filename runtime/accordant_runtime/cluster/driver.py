@@ -4,8 +4,6 @@ A test body that takes a `Driver` runs on both: quick and repeatable on the simu
 on processes, disks and sockets.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Protocol

@@ -1,7 +1,5 @@
 """What can be wrong with a local cluster."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from accordant_common.errors import AccordantError

@@ -4,8 +4,6 @@ The cluster's side is here: names, ports, data, processes and links. The change 
 separate hosts (raft/administration.py).
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import replace

@@ -15,8 +15,6 @@
 Addresses are kept from one run to the next as long as nobody else has taken them.
 """
 
-from __future__ import annotations
-
 import random
 import shutil
 import socket

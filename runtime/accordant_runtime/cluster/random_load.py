@@ -1,7 +1,5 @@
 """A load for any spec: random requests, and random answers to its questions."""
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import suppress
 from random import Random
@@ -87,7 +85,7 @@ class RandomLoad:
             await self._cluster.request(node, request)
         except RequestError:  # the node's version lacks it
             self.requests -= 1
-        except (NodeDown, TimeoutError, ValueError):  # the last: it stopped before the step
+        except NodeDown, TimeoutError, ValueError:  # the last: it stopped before the step
             self.unanswered += 1
         finally:
             self._open[node] -= 1

@@ -10,8 +10,6 @@ the handshake, so no node of the old cluster can connect, nor one of another res
 (see host/backups/restores.py).
 """
 
-from __future__ import annotations
-
 import json
 import shutil
 from contextlib import ExitStack, closing, suppress

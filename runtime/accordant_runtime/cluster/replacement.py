@@ -5,8 +5,6 @@ others keep all that they have, and learn the name of the new disk (storage/disk
 the old one is refused if it turns up again.
 """
 
-from __future__ import annotations
-
 import shutil
 from collections.abc import Collection, Iterable, Mapping
 from contextlib import ExitStack, closing

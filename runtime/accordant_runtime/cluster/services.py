@@ -1,7 +1,5 @@
 """Where the services of a local cluster run."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from pathlib import Path

@@ -10,8 +10,6 @@ seed decides. Services are always within reach, so a call is unknown only if its
 if the test says so.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 from collections.abc import Callable, Iterable, Mapping, Sequence

@@ -1,7 +1,5 @@
 """The course of each call in a simulated cluster: the usual one, or a fault chosen by a test."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from typing import NamedTuple
 

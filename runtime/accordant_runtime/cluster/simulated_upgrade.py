@@ -1,7 +1,5 @@
 """A driven simulation that can be upgraded, with the same calls as a cluster of processes."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from contextlib import nullcontext
 from heapq import heapify

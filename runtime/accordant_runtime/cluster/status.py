@@ -1,7 +1,5 @@
 """What a local cluster reports, as data."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 

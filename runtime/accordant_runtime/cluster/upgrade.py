@@ -5,8 +5,6 @@ resumed by asking for it again. While nodes differ, the cluster's module is the 
 requests and outputs of the other nodes are converted.
 """
 
-from __future__ import annotations
-
 import asyncio
 import sys
 import time

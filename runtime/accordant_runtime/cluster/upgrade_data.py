@@ -1,7 +1,5 @@
 """The files of a local cluster across versions: its nodes' data, and its cluster files."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Collection, Iterator, Mapping
 from contextlib import contextmanager, suppress

@@ -1,7 +1,5 @@
 """A node's variables as JSON, and in short for a table."""
 
-from __future__ import annotations
-
 import enum
 from typing import Any
 

@@ -1,7 +1,5 @@
 """A cluster as a table, for a terminal, and as lines, for everything else."""
 
-from __future__ import annotations
-
 import asyncio
 import sys
 import time

@@ -4,8 +4,6 @@ The host keeps an output in its store until the future that `Backlog.add` return
 delivers it again after a restart otherwise.
 """
 
-from __future__ import annotations
-
 import asyncio
 import weakref
 from collections import OrderedDict, deque

@@ -1,7 +1,5 @@
 """Blocking methods for a node or client whose event loop runs in another thread."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 import os

@@ -1,7 +1,5 @@
 """A node in a synchronous program: its event loop has a thread of its own."""
 
-from __future__ import annotations
-
 import asyncio
 import atexit
 import concurrent.futures

@@ -4,8 +4,6 @@ A client connects again whenever it needs to. It never sends a request twice: wh
 depends on the protocol.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import weakref

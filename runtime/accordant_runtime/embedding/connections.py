@@ -4,8 +4,6 @@ A connection is recognized by its classes, so no library is imported that the pr
 Nothing here commits or rolls back a transaction.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """What an embedded node and a client have in common: requests, calls and outputs."""
 
-from __future__ import annotations
-
 import asyncio
 from abc import ABC, abstractmethod
 from collections.abc import AsyncIterator, Callable, Iterable

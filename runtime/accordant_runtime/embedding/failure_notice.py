@@ -1,7 +1,5 @@
 """Makes sure that a program learns of the failure of a node that it has started."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Keeps the tools that migrate an application's own tables away from those of a protocol."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from typing import Any, Final
 

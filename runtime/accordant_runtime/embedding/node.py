@@ -1,7 +1,5 @@
 """`start`: a node inside a program."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 from collections.abc import Awaitable, Callable, Mapping

@@ -7,8 +7,6 @@ A session of SQLAlchemy begins by itself at any read, even at that of an attribu
 Such a transaction counts only once it has something to write.
 """
 
-from __future__ import annotations
-
 import sys
 from contextvars import ContextVar
 from functools import cache

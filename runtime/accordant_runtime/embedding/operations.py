@@ -1,7 +1,5 @@
 """A service's public operations as functions, which run in the caller's own transaction."""
 
-from __future__ import annotations
-
 import inspect
 import sys
 from collections.abc import Callable, Mapping

@@ -1,7 +1,5 @@
 """Inserts a request's row on the application's own connection, and notices a wrong database."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Awaitable, Generator
 from typing import Final
@@ -22,7 +20,7 @@ _OTHER_INSTANCE: Final = re.compile("CHECK constraint failed: instance = '[0-9a-
 class _Done:
     """The result of an insertion that needs no `await`."""
 
-    def __await__(self) -> Generator[None, None, None]:
+    def __await__(self) -> Generator[None]:
         yield from ()
 
 

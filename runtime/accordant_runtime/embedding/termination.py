@@ -4,8 +4,6 @@ A server such as gunicorn or uvicorn has a handler of its own. It finishes its H
 which still need their node, and the node stops when its block or the process ends.
 """
 
-from __future__ import annotations
-
 import atexit
 import os
 import signal

@@ -7,8 +7,6 @@ worker ends. So no thread of a node may run in the process from which the worker
 Before version 2.0.27, uWSGI runs a node's threads only with `--enable-threads`.
 """
 
-from __future__ import annotations
-
 import os
 import sys
 import time

@@ -1,7 +1,5 @@
 """The built-in models of `check-history`, and a history's entries as the operations of a model."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Hashable, Sequence
 from typing import Any, Protocol
 

@@ -9,8 +9,6 @@ That theorem needs precedence to follow from times alone, and a client's order a
 not. So the parts' orders are checked to fit together, and parts that do not are searched as one.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Hashable, Mapping, Sequence
 from dataclasses import dataclass, replace

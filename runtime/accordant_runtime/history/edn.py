@@ -4,8 +4,6 @@ Values that differ in Clojure stay different; see `values`. The library `edn_for
 it merges `1` and `true` in sets and maps, rounds floats, and rejects unknown tags.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterator

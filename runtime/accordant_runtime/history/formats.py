@@ -4,8 +4,6 @@ Besides Accordant's own format, there are three notations for Jepsen's events: E
 of a log. An operation is then an `invoke` and the next event of the same process.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Callable, Iterable, Iterator
@@ -104,7 +102,7 @@ def read_any(
         raise history.error(error.line, error) from None
     except json.JSONDecodeError as error:
         raise history.error(error.lineno, error.msg) from None
-    except (RecursionError, ValueError):
+    except RecursionError, ValueError:
         raise HistoryError(f"{path}: a value is too large, or nested too deeply") from None
     return history
 

@@ -4,8 +4,6 @@ A model is a small pure object. Its states are hashable and compared by equality
 it knows of time or of clients.
 """
 
-from __future__ import annotations
-
 from collections.abc import Hashable
 from typing import Final, Protocol
 

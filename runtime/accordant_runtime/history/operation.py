@@ -13,8 +13,6 @@ make a right history look wrong: its effect is seen, and nobody asked for it.)
 Operations with equal times are concurrent, except that those of one client keep their order.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass

@@ -29,8 +29,6 @@ Its next configuration was looked into as well, or left out for one that was, fr
 an order at most as long leads on. By induction the search comes to the end of one.
 """
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import TypeAlias

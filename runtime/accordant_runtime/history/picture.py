@@ -4,8 +4,6 @@ The axis keeps the order of events and not their distances: what took a second a
 microsecond are both to be read. Each bar is as long as its text needs; the axis says the times.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
 from html import escape

@@ -10,8 +10,6 @@ that ends without it, by an exception or a cancellation, leaves an operation who
 unknown, unless it said that the operation can't have happened: `never_sent`.
 """
 
-from __future__ import annotations
-
 import threading
 import time
 from collections.abc import Callable

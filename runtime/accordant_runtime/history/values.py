@@ -5,8 +5,6 @@ only EDN has. Two values are equal if and only if their `shown` texts are. Pytho
 compare them: it takes `true` for `1`, and a keyword for a string.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Sequence
 from dataclasses import dataclass

@@ -20,8 +20,6 @@ What is shown must itself be wrong, or it explains nothing. Each step keeps that
 If a search is not decided within its bounds, the larger window stands.
 """
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Mapping, Sequence
 from dataclasses import dataclass, replace
 

@@ -10,8 +10,6 @@ the messages that it is asked about, and `prepare(peer, message)`, which returns
 missing, and else a future of whether all is there.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Collection
 from functools import partial

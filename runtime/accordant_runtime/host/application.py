@@ -8,8 +8,6 @@ Everything here happens on the event loop of the host, and nothing of it may blo
 an application computes, the node takes no step.
 """
 
-from __future__ import annotations
-
 import asyncio
 import ssl
 from collections.abc import Awaitable, Sequence

@@ -3,8 +3,6 @@
 It unpacks the payloads in outputs and questions, and shows each output to the streams of clients.
 """
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Mapping
 from typing import Any, TypeAlias
 from uuid import uuid4

@@ -34,8 +34,6 @@ The order of the nodes in the file is their order in the cluster, and means noth
 Nothing here knows of sockets.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import tomllib

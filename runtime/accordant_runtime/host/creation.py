@@ -6,8 +6,6 @@ votes and acknowledged writes. So with `require_init = true` in the cluster file
 creates data. Without that key it does, but takes the precautions of membership/first_start.py.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable
 from contextlib import closing

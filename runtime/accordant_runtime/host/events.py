@@ -1,7 +1,5 @@
 """The events in a node's inbox: a kind, a content, and a detail that depends on the kind."""
 
-from __future__ import annotations
-
 import asyncio
 from contextvars import Context
 from typing import Any, Final, TypeAlias

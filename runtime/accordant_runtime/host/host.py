@@ -7,8 +7,6 @@ step by step, is in `steps.py`.
 Whatever goes wrong in the node itself ends it as a crash would. Nothing is tried twice.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import socket

@@ -4,8 +4,6 @@ What goes wrong there is for the user to mend: he is told where in his program i
 node waits for it.
 """
 
-from __future__ import annotations
-
 import asyncio
 import traceback
 from collections.abc import Callable, Iterator

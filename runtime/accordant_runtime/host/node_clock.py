@@ -9,8 +9,6 @@ renewed before any later one leaves the node. If the wall clock does not put the
 reservation, it waits that second out: jumping there would make the clock run fast.
 """
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Callable, Iterable, Mapping

@@ -1,7 +1,5 @@
 """A node as a process of its own: from the command line to the last signal."""
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import signal
@@ -93,7 +91,7 @@ def run_node(
             reason = f"the application {app} failed to start: {error}"
             logger.error("failed", reason=reason, exc_info=error.__cause__)
             return FAILED
-        except (asyncio.CancelledError, HostError):
+        except asyncio.CancelledError, HostError:
             pass  # it was told to stop, or has failed, which it has logged
         # While it stops, a failure may still come: the last commit may be the one that fails.
         if host is not None:

@@ -9,8 +9,6 @@ A planned stop is a pause of any role that others don't give up, provided that t
 forgotten nothing either: then the rest of the state is stored at the end.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from typing import Any, Final, Literal, TypeAlias
 
@@ -121,7 +119,7 @@ def volatile_variables(
         except ValueError as error:
             if "has no durable variable" in str(error):
                 found.append(variable)
-        except (TypeError, LookupError):
+        except TypeError, LookupError:
             continue  # it is stored, and wants a value
     return found
 

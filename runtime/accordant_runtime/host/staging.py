@@ -17,8 +17,6 @@ read no more from the peer instead would hold up its heartbeats as well. That is
 what it is sent.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Sequence
 from typing import TypeAlias

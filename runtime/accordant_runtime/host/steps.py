@@ -20,8 +20,6 @@ Whatever goes wrong here ends the node as a crash would, before anything of the 
 failed write, an exception of the generated code or of the application. Nothing is tried twice.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Container, Mapping, Sequence
 from contextvars import Context

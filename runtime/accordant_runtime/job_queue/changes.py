@@ -5,8 +5,6 @@ called as by a worker whose charge is answered late, and the operator supplies t
 repeats all three until they are answered, so this does too.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Iterable, Sequence
 from contextlib import asynccontextmanager

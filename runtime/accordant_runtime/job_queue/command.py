@@ -1,7 +1,5 @@
 """What each subcommand of `accordant queue` does, and what it prints."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import logging

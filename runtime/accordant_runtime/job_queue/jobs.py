@@ -1,7 +1,5 @@
 """What the stored rows say about a queue's jobs."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager

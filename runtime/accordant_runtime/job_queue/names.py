@@ -1,7 +1,5 @@
 """Jobs as the command prints them, and as an operator names them."""
 
-from __future__ import annotations
-
 import json
 from collections import defaultdict
 from collections.abc import Iterable, Sequence
@@ -54,5 +52,5 @@ def _canonical(value: Json) -> str:
 def _as_json(name: str) -> str | None:
     try:
         return _canonical(json.loads(name))
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return None

@@ -1,7 +1,5 @@
 """The subcommands and options of `accordant queue`."""
 
-from __future__ import annotations
-
 from argparse import SUPPRESS, ArgumentTypeError
 from typing import Final
 

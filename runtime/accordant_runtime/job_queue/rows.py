@@ -4,8 +4,6 @@ The spec has no operation that counts, so this reads the stored rows (services/s
 other place than an SQL database can only hand over its whole state, which is then put in that form.
 """
 
-from __future__ import annotations
-
 import time
 from bisect import bisect_right
 from collections.abc import Callable, Iterator, Mapping, Sequence

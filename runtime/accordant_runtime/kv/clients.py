@@ -3,8 +3,6 @@
 What a turn asks of the keys goes to whoever serves them (`take`); nothing here knows of the log.
 """
 
-from __future__ import annotations
-
 import asyncio
 import socket
 from collections.abc import Callable, Mapping, Sequence

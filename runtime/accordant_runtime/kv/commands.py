@@ -8,8 +8,6 @@ of Redis 7.0; values are strings, so nothing ever has the wrong type.
 log, one that only reads is answered from a state that is recent enough.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from enum import Enum

@@ -1,7 +1,5 @@
 """The connection of one client: bytes to and from its session, and how many of them may wait."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import deque
 from collections.abc import Sequence

@@ -4,8 +4,6 @@ A node that may open no more files cannot write a large value, and ends. So a pa
 for the node's own files and connections, and for clients that are about to be told to go.
 """
 
-from __future__ import annotations
-
 import resource
 from typing import Final
 
@@ -24,7 +22,7 @@ def clients_for(wanted: int) -> int:
         soft = needed if hard == resource.RLIM_INFINITY else min(needed, hard)
         try:
             resource.setrlimit(resource.RLIMIT_NOFILE, (soft, hard))
-        except (ValueError, OSError):  # macOS has another limit beside it
+        except ValueError, OSError:  # macOS has another limit beside it
             soft = resource.getrlimit(resource.RLIMIT_NOFILE)[0]
     if soft == resource.RLIM_INFINITY:
         return wanted

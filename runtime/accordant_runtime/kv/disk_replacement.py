@@ -11,8 +11,6 @@ so it votes in no term in which the lost server may have. It need not start at o
 commit without it is in the logs of a majority, as if it had been down.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from typing import Any, Final
 

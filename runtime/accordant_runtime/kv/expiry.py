@@ -5,8 +5,6 @@ now. So the time that is left is counted from the reader's clock (`Keyspace.show
 negative as long as the key is there.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import Final

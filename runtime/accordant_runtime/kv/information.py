@@ -1,7 +1,5 @@
 """What INFO and CONFIG GET tell operators and libraries of the server, and how it stands."""
 
-from __future__ import annotations
-
 import os
 import struct
 from collections.abc import Sequence

@@ -16,8 +16,6 @@ began is set aside when the key first changes, if its bucket has not been taken 
 copy takes no time, whatever there is, and each bucket that is taken a little.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from heapq import heapify, heappop, heappush
 from typing import Final, TypeAlias

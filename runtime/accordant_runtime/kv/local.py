@@ -4,8 +4,6 @@ What they say of the service is what clients look for: a server of version 7.0 t
 always. Libraries decide by that version which commands they may use.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field

@@ -3,8 +3,6 @@
 Each replica has one and gives it the same batches. It knows no clocks, sockets or clients.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from accordant_runtime.kv.keyspace import MOST_EFFORT, Keyspace

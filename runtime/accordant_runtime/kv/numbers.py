@@ -1,7 +1,5 @@
 """Numbers in arguments and values, as Redis reads them."""
 
-from __future__ import annotations
-
 import re
 from typing import Final
 

@@ -1,7 +1,5 @@
 """How the service runs."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from accordant_runtime.replicated.tuning import Tuning

@@ -7,8 +7,6 @@ number of it (Baeza-Yates and Gonnet, A New Approach to Text Searching, 1992). S
 that grows with its length, and hardly with that of the pattern.
 """
 
-from __future__ import annotations
-
 from functools import lru_cache
 from typing import Final, NamedTuple
 

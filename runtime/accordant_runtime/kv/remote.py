@@ -3,8 +3,6 @@
 A node only reads for another one what it is sure only reads; the rest is for the log.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any
 

@@ -5,8 +5,6 @@ node has in memory: `MGET` of one key, a thousand times. What counts is their si
 client, which is added up before any are made.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Final
 

@@ -12,8 +12,6 @@ protocol that its client speaks: `encode` writes it as RESP2 or RESP3.
 The format: https://redis.io/docs/latest/develop/reference/protocol-spec/
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Final, TypeAlias

@@ -4,8 +4,6 @@ Keys expire by the times that batches carry. When a key is due and nobody writes
 proposes an empty batch.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Sequence
 from dataclasses import replace

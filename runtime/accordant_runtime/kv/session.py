@@ -11,8 +11,6 @@ commands writes. WATCH reads the numbers of the keys' last changes (`Keyspace.ve
 compares them where it is executed. So nothing of a transaction is kept anywhere but here.
 """
 
-from __future__ import annotations
-
 import hmac
 from collections import deque
 from collections.abc import Mapping, Sequence

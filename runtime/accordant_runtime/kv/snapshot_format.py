@@ -14,8 +14,6 @@ which is a list of `File`s. Each has the keys of the buckets from the previous f
 before its own, as pieces like those.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from struct import Struct
 from struct import error as struct_error

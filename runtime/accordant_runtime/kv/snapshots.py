@@ -5,8 +5,6 @@ part of a large state is on the disk before the next is made, so the snapshot is
 memory. Parts in which no key has changed since the last snapshot are not written again.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Mapping
 from struct import error as struct_error

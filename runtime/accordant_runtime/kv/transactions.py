@@ -7,8 +7,6 @@ So is a command that fails by a mistake of ours: else one client could stop all 
 and again at each replay of the log.
 """
 
-from __future__ import annotations
-
 import warnings
 from collections.abc import Mapping, Sequence
 from typing import Final

@@ -1,7 +1,5 @@
 """A whole run: from its request, by local workers or those of Dask, to its output file."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import tempfile

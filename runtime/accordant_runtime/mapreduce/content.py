@@ -1,7 +1,5 @@
 """The bytes of an input file: unpacked, and only as many as it had when the run began."""
 
-from __future__ import annotations
-
 import os
 import stat
 from collections.abc import Iterator

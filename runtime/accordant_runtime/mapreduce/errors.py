@@ -1,7 +1,5 @@
 """How a job can end without a result."""
 
-from __future__ import annotations
-
 from accordant_common.errors import AccordantError
 
 

@@ -6,8 +6,6 @@ is pickled at once. Otherwise a job that changes a value after yielding it, or i
 get a result that depends on where the batches end.
 """
 
-from __future__ import annotations
-
 import pickle
 from collections import defaultdict
 from collections.abc import Iterator, Mapping
@@ -54,7 +52,7 @@ class Groups:
                         lists[key].append(value)
                         continue
                     values = lists[key]
-                except (TypeError, ValueError):
+                except TypeError, ValueError:
                     _check_pair(pair)
                     rank_of(pair[0])
                     raise

@@ -1,7 +1,5 @@
 """Finding the input files, and dividing them among map tasks."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The user's file, and the account of an exception in it."""
 
-from __future__ import annotations
-
 import hashlib
 import inspect
 import sys

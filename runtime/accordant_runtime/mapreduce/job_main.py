@@ -5,8 +5,6 @@ do whatever a script can. The guard is its parent, and leads their process group
 group when the job's process ends or the lifeline closes, so no process that a job starts is left.
 """
 
-from __future__ import annotations
-
 import gc
 import os
 import signal

@@ -3,8 +3,6 @@
 The workers on this machine and those of Dask both use it, so a job behaves the same on both.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 import signal
@@ -157,7 +155,7 @@ class _Process:
                 return answer
         try:
             code = self._lifeline.recv()
-        except (EOFError, OSError):  # the guard itself has died
+        except EOFError, OSError:  # the guard itself has died
             code = -signal.SIGKILL
         raise _Died(code)
 

@@ -1,7 +1,5 @@
 """The order of keys, and their partitions. Keys that Python finds equal are one key in both."""
 
-from __future__ import annotations
-
 import math
 from typing import Any, TypeAlias
 from zlib import crc32

@@ -4,8 +4,6 @@ A part begins at the first start of a line at or after a multiple of the split s
 its parts without reading what comes before, and they are the same however the file is shared out.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 

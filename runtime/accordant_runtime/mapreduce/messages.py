@@ -1,7 +1,5 @@
 """What a run prints to standard error: its notes and warnings, and all that the job prints."""
 
-from __future__ import annotations
-
 import codecs
 import sys
 from pathlib import Path

@@ -9,8 +9,6 @@ taken their shares from different attempts would lose some pairs and double othe
 has the digest of its whole result, and the job runs again unless all partitions have the same.
 """
 
-from __future__ import annotations
-
 import sys
 import tempfile
 import time
@@ -178,7 +176,7 @@ class _Waiter:
             self._had_workers = time.monotonic()
             future = done.pop()
             return future, future.result()
-        except (BadInput, JobFailed):
+        except BadInput, JobFailed:
             raise
         except KilledWorker as error:
             raise JobFailed(

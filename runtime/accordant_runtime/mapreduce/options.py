@@ -1,7 +1,5 @@
 """The options of `accordant mapreduce`."""
 
-from __future__ import annotations
-
 import re
 from argparse import ArgumentParser, ArgumentTypeError
 from pathlib import Path

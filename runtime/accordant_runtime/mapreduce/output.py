@@ -1,7 +1,5 @@
 """The output file, which is replaced whole or not at all."""
 
-from __future__ import annotations
-
 import json
 import os
 import re
@@ -33,7 +31,7 @@ def may_be_output(path: Path) -> bool:
         if len(line) == _SAMPLE:
             return line.startswith(b"[")
         return not line or (line.startswith(b"[") and len(json.loads(line)) == 2)
-    except (OSError, ValueError, RecursionError):
+    except OSError, ValueError, RecursionError:
         return False
 
 

@@ -1,7 +1,5 @@
 """What a run and its workers tell each other, and the files in which they do so on one machine."""
 
-from __future__ import annotations
-
 import pickle
 from collections.abc import Iterator
 from pathlib import Path

@@ -1,7 +1,5 @@
 """What a user asks for, and the checks of it that come before any work."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from importlib.util import find_spec
 from pathlib import Path

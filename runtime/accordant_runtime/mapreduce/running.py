@@ -1,7 +1,5 @@
 """Running a job on a local cluster, whose processes are started again when they die."""
 
-from __future__ import annotations
-
 import asyncio
 import fcntl
 import time

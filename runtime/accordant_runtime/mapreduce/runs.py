@@ -4,8 +4,6 @@ A run is a file of pickled batches of groups, in the order of their keys. Only t
 processes write and read it.
 """
 
-from __future__ import annotations
-
 import heapq
 import pickle
 from collections.abc import Iterable, Iterator, Sequence

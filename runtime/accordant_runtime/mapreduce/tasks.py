@@ -8,8 +8,6 @@ keys in memory if they fit, and otherwise by merging runs.
 saw those of a whole task, a sum of floats would depend on the number of workers.
 """
 
-from __future__ import annotations
-
 import json
 import pickle
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence

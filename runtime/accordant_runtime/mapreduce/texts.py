@@ -1,7 +1,5 @@
 """Reading inputs as text: their encoding, and the refusal of binary files."""
 
-from __future__ import annotations
-
 import codecs
 import re
 from collections.abc import Iterator
@@ -28,7 +26,7 @@ def check_encoding(encoding: str, *, in_parts: bool = False) -> None:
     try:
         "".encode(encoding)
         b"a".decode(encoding, "replace")
-    except (LookupError, ValueError):
+    except LookupError, ValueError:
         raise BadInput(
             f"--encoding: {encoding!r} is not an encoding; try utf-8, utf-16 or cp1252"
         ) from None

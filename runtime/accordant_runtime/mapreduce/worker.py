@@ -5,8 +5,6 @@ even at once, and whichever the master takes is whole. A reduce task reads those
 has put into the worker's durable variable `inputs`, so it sees one attempt at each split.
 """
 
-from __future__ import annotations
-
 import asyncio
 import fcntl
 import os

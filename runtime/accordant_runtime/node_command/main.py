@@ -1,7 +1,5 @@
 """`accordant-node`: the entry point that the wheel of the runtime alone installs."""
 
-from __future__ import annotations
-
 import argparse
 import os
 import sys

@@ -1,7 +1,5 @@
 """The options of the command. This module is cheap to import: every command's parser needs it."""
 
-from __future__ import annotations
-
 import re
 from argparse import ArgumentParser, ArgumentTypeError, BooleanOptionalAction
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """Runs one node in this process, or prepares its data directory."""
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import json
@@ -147,7 +145,7 @@ def _config(module: Module, options: argparse.Namespace) -> ClusterConfig:
     for name, text in options.constant or ():
         try:
             constants[name] = json.loads(text)
-        except (ValueError, RecursionError):  # a bare word, such as a member of an enum
+        except ValueError, RecursionError:  # a bare word, such as a member of an enum
             constants[name] = text
     metrics = options.metrics and parse_address(options.metrics, "--metrics")
     try:

@@ -1,7 +1,5 @@
 """`accordant-runtime`. The complete package's `accordant` passes the same commands on to this."""
 
-from __future__ import annotations
-
 import io
 import os
 import signal

@@ -3,8 +3,6 @@
 A row names its modules, so that a command loads nothing of the others.
 """
 
-from __future__ import annotations
-
 from argparse import Namespace
 from dataclasses import dataclass
 from importlib import import_module

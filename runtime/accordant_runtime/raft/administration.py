@@ -6,8 +6,6 @@ does not depend on any of this. Its availability does: no step is taken after wh
 answer the leader and need no snapshot would not be a majority.
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
 import ssl

@@ -4,8 +4,6 @@ The original and the copies run in fresh interpreters with different hash seeds.
 class once, and forks for every run, so that no run sees what another has left in a variable.
 """
 
-from __future__ import annotations
-
 import gc
 import inspect
 import os
@@ -230,7 +228,7 @@ def _interpreter(stack: ExitStack, class_: Any, seed: int) -> Callable[..., list
     name = getattr(class_, "func", class_).__module__
     try:
         setup = name, sys.modules[name].__file__, pickle.dumps(class_)
-    except (AttributeError, KeyError, pickle.PicklingError):
+    except AttributeError, KeyError, pickle.PicklingError:
         raise ClassError(f"another process cannot import {class_!r}; {_IMPORTABLE}") from None
     environment = {**os.environ, "PYTHONHASHSEED": str(seed)}
     pipe = subprocess.PIPE

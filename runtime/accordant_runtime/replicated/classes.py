@@ -1,7 +1,5 @@
 """A user's class as replication sees it: its methods, attributes and earlier versions."""
 
-from __future__ import annotations
-
 import inspect
 import re
 from collections import deque
@@ -89,7 +87,7 @@ def mismatch(parameters: Parameters, positional: int, named: tuple[str, ...]) ->
 def _parameters(method: Any) -> Parameters:
     try:
         found = inspect.signature(method, follow_wrapped=False).parameters.values()
-    except (TypeError, ValueError):  # written in C
+    except TypeError, ValueError:  # written in C
         return ("a", int(Parameter.VAR_POSITIONAL), False), ("k", int(Parameter.VAR_KEYWORD), False)
     return tuple((one.name, int(one.kind), one.default is not one.empty) for one in found)
 

@@ -1,7 +1,5 @@
 """Time and randomness that all replicas agree on, and warnings about those that they do not."""
 
-from __future__ import annotations
-
 import datetime
 import os
 import random as standard_random

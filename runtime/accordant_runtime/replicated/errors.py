@@ -1,7 +1,5 @@
 """Errors of replicated objects, and the encoding of a method's result or exception."""
 
-from __future__ import annotations
-
 import traceback
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress

@@ -5,8 +5,6 @@ of that, and gives it up three quarters after it *sent* the last renewal that su
 quarter is the margin for clocks that differ.
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
 import secrets
@@ -73,9 +71,9 @@ class Lease:
                     if not await lock._call("renew", self._owner, lock.ttl) or not self.held:
                         break
                 self._until = sent + _VALID * lock.ttl
-            except (Unavailable, Uncertain):
+            except Unavailable, Uncertain:
                 continue
-            except (TimeoutError, HostError):
+            except TimeoutError, HostError:
                 break
         self._lose()
         lock._abandon(self._owner)

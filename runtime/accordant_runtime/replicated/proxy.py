@@ -1,7 +1,5 @@
 """`start`: a replica of a user's class inside a program, and the proxy that calls it."""
 
-from __future__ import annotations
-
 import asyncio
 import decimal
 import math

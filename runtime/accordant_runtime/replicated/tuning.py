@@ -1,7 +1,5 @@
 """Timeouts, batch sizes and snapshot thresholds of a replicated service."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 

@@ -5,8 +5,6 @@ the line that raised it are logged, and it is never chained. The program gets th
 through `on_adapter_error`, and in the attribute `adapter_error` of our errors.
 """
 
-from __future__ import annotations
-
 import asyncio
 import inspect
 import keyword
@@ -311,7 +309,7 @@ class Adapter:
                 else:
                     result = await self._threads.run(partial(self._run_plain, name, work))
                 return await result if inspect.isawaitable(result) else result
-        except (KeyboardInterrupt, GeneratorExit):
+        except KeyboardInterrupt, GeneratorExit:
             raise
         except _Raised as raised:
             failure = raised.outcome
@@ -327,7 +325,7 @@ class Adapter:
         adopt_locals()
         try:
             return work()
-        except (KeyboardInterrupt, GeneratorExit):
+        except KeyboardInterrupt, GeneratorExit:
             raise
         except BaseException as error:
             raise _Raised(self._failed(name, work.func, error)) from None

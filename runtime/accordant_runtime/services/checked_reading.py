@@ -12,8 +12,6 @@ finds them by other means. So it sees that same state only if all of this holds:
 Nodes keep all that true, but SQL by hand need not.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterator
 from typing import Any, Final

@@ -1,7 +1,5 @@
 """What a node needs of the place where a service runs, and what can go wrong there."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A service as its module declares it: its operations, its variables and their generated code."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass

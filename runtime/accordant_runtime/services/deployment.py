@@ -11,8 +11,6 @@ The record is a part of `Identity.founding`, whose unknown entries every release
 See docs/reference/runtime/running-services.md.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 
 from msgspec.structs import replace

@@ -12,8 +12,6 @@ The file is a JSON object, with values as in a trace:
   `records`; each is null if the place cannot tell it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import Any, Final

@@ -11,8 +11,6 @@ them, such as a `Directory`, all nodes share it, and the guarantee is complete. 
 groups are witnesses too, as far as the node can reach them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from typing import Final
 

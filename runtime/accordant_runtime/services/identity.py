@@ -6,8 +6,6 @@ keep their stored form (stored_values.py). Only a service's `on upgrade` changes
 See docs/reference/runtime/databases.md.
 """
 
-from __future__ import annotations
-
 import json
 from collections import Counter
 from copy import copy
@@ -311,7 +309,7 @@ def parse_identity(name: str, stored: str | bytes) -> Identity:
     try:
         if (found := json.loads(stored)["format"]) in range(1, LOCKING_FORMAT + 1):
             return msgspec.json.decode(stored, type=Identity)
-    except (ValueError, TypeError, KeyError, msgspec.DecodeError):
+    except ValueError, TypeError, KeyError, msgspec.DecodeError:
         raise ServiceError(f"{name}: its stored identity is damaged; restore a backup") from None
     raise ServiceError(
         f"{name}: its state has the format {found}, and this version of Accordant supports only "

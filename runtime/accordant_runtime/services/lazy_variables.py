@@ -12,8 +12,6 @@ compiler/accordant/emit/indexing/scans.py predicts which operations call `scan`;
 together.
 """
 
-from __future__ import annotations
-
 from collections.abc import (
     Hashable,
     Iterable,

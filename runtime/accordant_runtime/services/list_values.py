@@ -6,8 +6,6 @@ elements, so the code may keep it in other values. Records, results and outputs 
 when they are made, so none leaves an operation through them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import chain
 from typing import Any

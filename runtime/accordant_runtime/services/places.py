@@ -1,7 +1,5 @@
 """Where a service can run: the schemes of its URL."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from importlib import import_module
 from pathlib import Path

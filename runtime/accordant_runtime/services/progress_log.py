@@ -1,7 +1,5 @@
 """Lines in a node's log that show how far some long work on a service has come."""
 
-from __future__ import annotations
-
 import time
 from typing import Any
 

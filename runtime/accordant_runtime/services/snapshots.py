@@ -4,8 +4,6 @@ Unlike a node, a reader creates, upgrades and records nothing, and needs only th
 Each kind of place has a function `read`, which gets a `Reading`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from pathlib import Path
 from types import SimpleNamespace

@@ -3,8 +3,6 @@
 See docs/reference/tools/commands.md.
 """
 
-from __future__ import annotations
-
 import datetime
 import enum
 import json

@@ -4,8 +4,6 @@ A row is an entry of a map, an element of a set that is a whole variable, or any
 It is named by its variable and its keys. All keys and values are packed and immutable.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Mapping, Set
 from typing import Any, Final, NamedTuple, TypeAlias
 

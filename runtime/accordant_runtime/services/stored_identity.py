@@ -29,8 +29,6 @@ The identity is a JSON object with these fields:
   `locked values` has the columns whose values are locked, by table (mapping/locking/locks.py).
 """
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 import msgspec

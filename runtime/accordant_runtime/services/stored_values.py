@@ -11,8 +11,6 @@ entry stays if a later version undoes the change, since the version before that 
 See docs/reference/runtime/databases.md.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from typing import Any
 

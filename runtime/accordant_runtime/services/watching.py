@@ -10,8 +10,6 @@ only seldom, since the first change after a pause notifies the listeners. For `n
 is tried at the coming times, in a transaction that is rolled back.
 """
 
-from __future__ import annotations
-
 import math
 import time
 from collections.abc import Callable

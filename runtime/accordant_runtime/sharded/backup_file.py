@@ -5,8 +5,6 @@ It has one JSON object per line, in ASCII. The first is `_HEADER`. Then each val
 of `Totals`, and under `sha256` the hash of all earlier lines, each ended by a line feed.
 """
 
-from __future__ import annotations
-
 import json
 from dataclasses import asdict
 from hashlib import sha256
@@ -84,14 +82,14 @@ def read(path: Path) -> tuple[dict[str, Any], Totals]:
         entries = (_entry(_object(line)) for line in lines[1:])
         # To an earlier version, what a restore had left behind were receipts.
         return {name: one for name, one in entries if not replaced.is_row(name)}, Totals(**last)
-    except (KeyError, TypeError):
+    except KeyError, TypeError:
         raise damaged from None
 
 
 def _object(line: str) -> dict[str, Any]:
     try:
         data = json.loads(line)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return {}
     return data if isinstance(data, dict) else {}
 

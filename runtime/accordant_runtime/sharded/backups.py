@@ -6,8 +6,6 @@ is scanned within the pause. That resolves its locks, and a row without one has 
 (`transfers_are_atomic`).
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from contextlib import aclosing
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The store's interface for threads."""
 
-from __future__ import annotations
-
 import asyncio
 import atexit
 import os

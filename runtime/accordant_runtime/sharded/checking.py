@@ -1,7 +1,5 @@
 """Comparing the groups with the directory."""
 
-from __future__ import annotations
-
 import re
 from collections import defaultdict
 from collections.abc import Awaitable, Callable, Collection, Iterator, Sequence

@@ -1,7 +1,5 @@
 """Detaching a copy of a store, and confirming an original (services/copies/)."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from functools import partial

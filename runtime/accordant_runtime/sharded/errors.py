@@ -1,7 +1,5 @@
 """The exceptions of the sharded store. No message has a password."""
 
-from __future__ import annotations
-
 from accordant_common.errors import AccordantError
 
 from accordant_runtime.sharded.results import Plan

@@ -1,7 +1,5 @@
 """Whether each group takes reads and writes."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 from collections import Counter

@@ -1,7 +1,5 @@
 """What the directory and the groups say about one slot, and whether that fits together."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Collection, Mapping
 from dataclasses import dataclass, field
 from typing import Any

@@ -4,8 +4,6 @@ It changes only by compare-and-set. Its URLs have no passwords, and a relative p
 from the folder of the directory's SQLite file.
 """
 
-from __future__ import annotations
-
 import json
 from time import time
 from typing import Final, TypeVar

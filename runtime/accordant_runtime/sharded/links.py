@@ -1,7 +1,5 @@
 """The connection to the directory or to one group, which opens when a call needs it."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections.abc import Awaitable, Callable, Mapping

@@ -5,8 +5,6 @@ the lock, the directory begins no move to a closed group, and the end of a pause
 has lasted.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import asynccontextmanager, suppress

@@ -5,8 +5,6 @@ On Raft a mark is an index of the log. In a database it has a time for each writ
 it.
 """
 
-from __future__ import annotations
-
 import json
 from collections import Counter
 from typing import Final

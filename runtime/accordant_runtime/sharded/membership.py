@@ -4,8 +4,6 @@ The layout changes before any slot moves. So clients can find a new group, and a
 `rebalance` knows what remains to be done.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from contextlib import aclosing, suppress
 from pathlib import Path

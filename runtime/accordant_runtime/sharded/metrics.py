@@ -1,7 +1,5 @@
 """A store's status, and one client's calls, in the text format of Prometheus."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import get_args

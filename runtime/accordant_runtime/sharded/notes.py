@@ -4,8 +4,6 @@ A directory that has lost a move is noticed by the groups' epochs. But it would 
 state of a restore, a new URL, and the marks of the groups that go back together with it.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 import msgspec

@@ -1,7 +1,5 @@
 """Which slot a name is in, and which group should have each slot."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Collection, Mapping, Sequence
 from hashlib import sha256

@@ -8,8 +8,6 @@ A plan's id is a hash of all that it says and rests on. So an operator can also 
 run, just the plan that a refusal has shown.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import asdict, dataclass

@@ -4,8 +4,6 @@ The roles have no durable state and send no messages, so each `Node` is a new no
 spec has no clocks, so a timer may fire at any time or never, and the caller decides when.
 """
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field
 from typing import Any, Final

@@ -5,8 +5,6 @@ to move, and again before each page does. The slot then stays, or goes elsewhere
 the limit after the first test, a repair calls the move off.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 from functools import partial
 from typing import Any, Final

@@ -6,8 +6,6 @@ group, or cannot reach one, the group only gets its URL and stays damaged. Its s
 `accepted`, so the command that deals with the last fault serves it without asking again.
 """
 
-from __future__ import annotations
-
 from contextlib import aclosing, nullcontext, suppress
 from dataclasses import dataclass
 from pathlib import Path

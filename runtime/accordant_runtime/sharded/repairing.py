@@ -10,8 +10,6 @@ this. A repair has these phases:
 5. All locks are resolved. They name versions, which a row that has gone back would use again.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import AsyncIterator, Collection, Iterator, Mapping, Sequence
 from contextlib import AsyncExitStack, aclosing, asynccontextmanager, suppress

@@ -8,8 +8,6 @@ So they find it, do not list it, and delete it in `prune` and `restore`. In the 
 is an object with null for a missing name, an integer for a balance, and a string for a document.
 """
 
-from __future__ import annotations
-
 import json
 from collections import defaultdict
 from collections.abc import Iterator, Mapping

@@ -3,8 +3,6 @@
 Calling off a move takes writes to its target, so the move must not fill the disk to the last byte.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 from collections.abc import AsyncIterator, Iterator

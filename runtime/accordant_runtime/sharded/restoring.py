@@ -9,8 +9,6 @@ end the restore nor write, since its pause is gone too. All runs until the end s
 An earlier version keeps nothing, and takes a number that no `Undo` has, which shows that.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Mapping
 from dataclasses import dataclass, field

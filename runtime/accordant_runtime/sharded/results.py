@@ -1,7 +1,5 @@
 """The values that the store's methods take and return."""
 
-from __future__ import annotations
-
 import enum
 from collections.abc import Callable
 from dataclasses import dataclass

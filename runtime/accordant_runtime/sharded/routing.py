@@ -1,7 +1,5 @@
 """Operations on keys: the router's requests, repeated for as long as that is safe."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from itertools import count
 from time import time

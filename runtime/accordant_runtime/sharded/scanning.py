@@ -1,7 +1,5 @@
 """Reading all keys, in the order of their slots, pages and names."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncGenerator, Sequence
 from contextlib import aclosing
 from functools import partial
@@ -23,7 +21,7 @@ async def contents(
     after: str | None = None,
     slots: Sequence[int] | None = None,
     progress: Progress | None = None,
-) -> AsyncGenerator[tuple[str, Any], None]:
+) -> AsyncGenerator[tuple[str, Any]]:
     """Yield the name and `Content` of each value and receipt. It resolves all locks on its way."""
     async with aclosing(all_rows(keys, after, slots, progress)) as rows:
         async for name, content in rows:
@@ -36,7 +34,7 @@ async def all_rows(
     after: str | None = None,
     slots: Sequence[int] | None = None,
     progress: Progress | None = None,
-) -> AsyncGenerator[tuple[str, Any], None]:
+) -> AsyncGenerator[tuple[str, Any]]:
     """Like `contents`, but also yield the rows in which a restore keeps what it replaces."""
     await keys.wait_until_open()
     start = (0, spec.PAGE_ZERO, "")

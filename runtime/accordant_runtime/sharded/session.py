@@ -7,8 +7,6 @@ Clients also leave the mark of their last write to each group there. So even a c
 later notices a group that has gone back. The groups' notes cover the directory in turn.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections import Counter
 from collections.abc import Awaitable, Callable, Iterator

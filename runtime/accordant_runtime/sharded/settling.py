@@ -15,8 +15,6 @@ the heir only if all its own pages are current. So the new epochs keep the order
 each page. No page is deleted before the heir has it, so an interrupted repair can begin again.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 from functools import partial
 from typing import Any

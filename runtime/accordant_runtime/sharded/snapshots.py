@@ -11,8 +11,6 @@ the second, and decisions from the first. A payer forgets its commit only once t
 the commit exactly if there was one, and the sum is the spec's `balance` (`only_a_credit_is_late`).
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Callable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager, suppress

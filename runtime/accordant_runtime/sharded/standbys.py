@@ -4,8 +4,6 @@ The source deletes the page next. A failover to an asynchronous standby that lac
 keys that were written long ago.
 """
 
-from __future__ import annotations
-
 import threading
 from contextlib import closing
 from time import monotonic
@@ -101,7 +99,7 @@ class Standbys:
                     positions += [int(position) for (position,) in link.run([(_RECEIVED, ())])[0]]
             except psycopg.errors.ConnectionTimeout:
                 silent += 1
-            except (psycopg.Error, Failure):
+            except psycopg.Error, Failure:
                 continue
         return positions + [0] * min(silent, unknown - len(positions))
 

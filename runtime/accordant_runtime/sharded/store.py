@@ -1,7 +1,5 @@
 """The store's interface for asyncio."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 from collections.abc import AsyncIterator, Callable, Mapping, Sequence

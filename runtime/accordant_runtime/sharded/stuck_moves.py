@@ -3,8 +3,6 @@
 A move that was merely interrupted is not stuck, since any client that needs it continues it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection
 
 from accordant_runtime.sharded.errors import TooLarge

@@ -1,7 +1,5 @@
 """URLs as the directory has them, and the passwords that each client adds."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from pathlib import Path

@@ -9,8 +9,6 @@ receipts of a busy payer would make one page too large to move. But that of a ge
 short-lived, and shares the payer's page, so that its transfer need not wait for a moving slot.
 """
 
-from __future__ import annotations
-
 import json
 import unicodedata
 from time import time

@@ -1,7 +1,5 @@
 """Repeating attempts, and running several at once."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable, Iterable
 from random import uniform

@@ -6,8 +6,6 @@ message yet has done nothing that a correct node would not. So nobody says befor
 Byzantine: those are that have forged a message, and they may not be more than the spec says.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from random import Random

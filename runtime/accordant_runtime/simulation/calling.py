@@ -7,8 +7,6 @@ call that is held up often lands soon afterwards: the bugs are where it lands am
 next few calls.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from random import Random

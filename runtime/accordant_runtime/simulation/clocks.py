@@ -1,7 +1,5 @@
 """The clocks of simulated nodes. Readings are in nanoseconds, virtual time in microseconds."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import replace
 from random import Random

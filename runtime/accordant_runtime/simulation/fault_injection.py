@@ -4,8 +4,6 @@ What the network does to single messages is in `world.py`. All draws come from `
 faults of one kind do not change when those of another happen.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from random import Random
 from typing import Final

@@ -1,7 +1,5 @@
 """The fault model of the simulator: what goes wrong, and how often, as one value."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from random import Random

@@ -1,7 +1,5 @@
 """Simulated nodes whose services search their indexes, as they do in a database or on Raft."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from typing import Any, ClassVar
 

@@ -11,8 +11,6 @@ Under bounds on time, a timer or durable message that would be too late happens 
 instead, whatever pause or partition is in its way. Other messages that are too late are lost.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict, deque
 from collections.abc import Mapping
 from heapq import heapify

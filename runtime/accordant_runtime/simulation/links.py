@@ -1,7 +1,5 @@
 """The messages in flight on `at most once` and `fifo` links, for drivers that choose each step."""
 
-from __future__ import annotations
-
 from collections import defaultdict, deque
 from collections.abc import Iterable
 from dataclasses import replace

@@ -7,8 +7,6 @@ of all versions, the migrations and the converted messages with the model that w
 service runs the composition's own code, which has the operations and migrations of all versions.
 """
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace

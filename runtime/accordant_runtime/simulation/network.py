@@ -10,8 +10,6 @@ Latencies come from a table. To sample their distribution at each send would cos
 of the send. The table holds the distribution's quantiles, so a uniform index into it is a sample.
 """
 
-from __future__ import annotations
-
 import math
 from dataclasses import replace
 from functools import lru_cache

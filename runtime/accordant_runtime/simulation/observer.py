@@ -1,7 +1,5 @@
 """What may watch a run: called at each step, in simulation and replay alike."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any, Protocol
 

@@ -1,7 +1,5 @@
 """What may become of calls, in executions in which somebody chooses what comes next."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, replace

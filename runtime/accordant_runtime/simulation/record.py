@@ -4,8 +4,6 @@ The steps among the records are a schedule; the others say what the network did,
 reader wants to know and a replay need not.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import Literal, TypeAlias, Union

@@ -11,8 +11,6 @@ and no timer or message is later than the module's bounds allow. The steps of ca
 driver could take (open_calls.py).
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, replace
 from typing import assert_never

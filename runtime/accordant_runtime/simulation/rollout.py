@@ -4,8 +4,6 @@ The moments are drawn as shares of the run's steps, so that a run of any length 
 and a new phase. All draws come from one generator of their own.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from heapq import heapify
 from random import Random

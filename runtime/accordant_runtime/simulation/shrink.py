@@ -7,8 +7,6 @@ their absence (a message that is now never sent) is skipped with them, so whole 
 at once.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 from typing import TypeAlias

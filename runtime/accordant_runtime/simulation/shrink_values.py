@@ -5,8 +5,6 @@ must be equal stay equal. Messages that carry values computed from it are left t
 delivers the latest message of the same kind in place of one that was never sent.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import replace
 from typing import Any

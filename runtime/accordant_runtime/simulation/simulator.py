@@ -10,8 +10,6 @@ message, and everything that is rare is in methods of its own. What the faults m
 they relate to what was proved, is told in docs/reference/tools/testing.md.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, replace

@@ -18,8 +18,6 @@ A schedule can give calls a duration. Each operation then runs at the start, in 
 end of it, the same throughout the phase. It can also let clocks drift; see `stable_time.py`.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Iterator
 from dataclasses import dataclass, replace

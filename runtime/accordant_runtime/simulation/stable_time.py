@@ -1,7 +1,5 @@
 """Time in the stable phase: real time, and clocks that may drift from it. All is in nanoseconds."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from random import Random
 

@@ -1,7 +1,5 @@
 """What a module's bounds on timers and messages allow next, in simulations and replays."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from typing import TypeAlias
 

@@ -6,8 +6,6 @@ then. No timer fires early, and the world keeps any upper bounds on delays, so t
 execution of the model. Jumps are spaced by steps, which leaves room for their consequences.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from random import Random
 from typing import Final, TypeAlias

@@ -5,8 +5,6 @@ does not depend on the order in which a set iterates. That order differs between
 a run repeated in another process shows any place where it leaked into what the nodes did.
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 from collections.abc import Iterable

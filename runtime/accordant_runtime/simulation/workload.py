@@ -4,8 +4,6 @@ Both are drawn from seeded sources of random numbers by default; a user who want
 implements `Workload` or `Application`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from random import Random

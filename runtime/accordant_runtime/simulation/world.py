@@ -7,8 +7,6 @@ faults lose it, double it or hold it back. An armed timer lies there with the nu
 All draws come from `network`, in the order of the effects: so a run depends on its seed alone.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from heapq import heapify, heappush

@@ -8,8 +8,6 @@ All other files of a node that are large are written once, and then at most repl
 copy has them under second names, which take no room.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 import sqlite3

@@ -3,8 +3,6 @@
 It is written without a sync, in a microsecond, so nothing may depend on its being current.
 """
 
-from __future__ import annotations
-
 import os
 import struct
 import zlib

@@ -1,7 +1,5 @@
 """The directory of a node: one process has it at a time."""
 
-from __future__ import annotations
-
 import os
 import sqlite3
 from contextlib import suppress
@@ -83,7 +81,7 @@ def sync_data(directory: Path) -> None:
 def _sync_path(path: Path) -> None:
     try:
         descriptor = os.open(path, os.O_RDONLY | os.O_CLOEXEC)
-    except (PermissionError, FileNotFoundError):  # then the node recovers nothing from it
+    except PermissionError, FileNotFoundError:  # then the node recovers nothing from it
         return
     try:
         sync(descriptor)

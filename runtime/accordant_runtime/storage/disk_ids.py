@@ -11,8 +11,6 @@ They are kept in a file of their own, which is written when a disk is first seen
 operator has rebuilt from the other nodes has a later generation, which replaces the old identifier.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from hashlib import sha256
 from pathlib import Path
@@ -59,7 +57,7 @@ class DiskIds:
             raise StorageError(unusable(self._path, error)) from None
         try:
             notes = msgspec.json.decode(data, type=_Notes)
-        except (msgspec.DecodeError, UnicodeDecodeError):
+        except msgspec.DecodeError, UnicodeDecodeError:
             raise StorageError(f"{self._path} is damaged; restore it from a copy") from None
         if notes.format != FORMAT:
             raise StorageError(

@@ -16,8 +16,6 @@ in pieces 15 ms, and without any 13 ms.)
 All but the writing and removing of files happens on the thread that commits.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterable
 from concurrent.futures import Future, ThreadPoolExecutor

@@ -9,8 +9,6 @@ A row that the note lists is ignored, whatever it holds. A later write to the sa
 row, whose number is not in the note.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from typing import Final
 

@@ -3,8 +3,6 @@
 Writes to an open file still succeed after that, but no other process will ever find them.
 """
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 
@@ -24,6 +22,6 @@ class Locations:
             try:
                 if not os.path.samestat(os.stat(path), file):
                     return f"{path} was replaced while it was in use"
-            except (FileNotFoundError, NotADirectoryError):
+            except FileNotFoundError, NotADirectoryError:
                 return f"{path} was deleted or renamed while it was in use"
         return None

@@ -1,7 +1,5 @@
 """The store of a node that has no data directory. It keeps nothing."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterable
 from pathlib import Path

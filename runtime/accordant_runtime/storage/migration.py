@@ -6,8 +6,6 @@ opening removes those that no row refers to. The count of commits stays as it is
 was taken.
 """
 
-from __future__ import annotations
-
 import sqlite3
 from collections.abc import Iterable, Mapping
 from typing import Final

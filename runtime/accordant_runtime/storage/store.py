@@ -41,8 +41,6 @@ store is done for then, and so is the node. The next process may read what that 
 synced, so opening a store first makes its whole directory durable (`storage/wal.py`).
 """
 
-from __future__ import annotations
-
 import errno
 import shutil
 import sqlite3

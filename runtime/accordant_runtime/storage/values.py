@@ -7,8 +7,6 @@ one type have equal bytes, also where a set iterates in another order. (A value 
 parts, of which only the files are named; equal ones may have several.)
 """
 
-from __future__ import annotations
-
 import dataclasses
 import enum
 from collections.abc import Sequence

@@ -4,8 +4,6 @@ https://www.sqlite.org/fileformat2.html#walformat: a header of 32 bytes, and bef
 24. The frames that count have the salt of the header.
 """
 
-from __future__ import annotations
-
 import errno
 import os
 from collections.abc import Iterator

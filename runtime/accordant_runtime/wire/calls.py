@@ -14,8 +14,6 @@ and start in the order in which they were sent. host/clients/operations.py has t
 "operations" their names.
 """
 
-from __future__ import annotations
-
 import json
 from typing import Any, ClassVar, Final
 
@@ -112,7 +110,7 @@ def decode(kind: int, body: bytes) -> dict[str, Any]:
     """Return the object in a frame; `FrameError` if it holds none."""
     try:
         found = json.loads(body) if kind == CLIENT else None
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         found = None
     if not isinstance(found, dict) or type(found.get("id", 0)) is not int:
         raise FrameError(f"a frame of kind {kind} that is not of the client protocol")

@@ -1,7 +1,5 @@
 """The frame in which nodes tell each other who is in the cluster (host/membership/members.py)."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Annotated, Any, Final
 

@@ -5,8 +5,6 @@ of its body, and then pieces, whose contents make up the body. Other frames may 
 but no other beginning: a connection has one large message in transit at a time. This does no I/O.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from struct import Struct
 from typing import Final

@@ -9,8 +9,6 @@ Between nodes, a body is MessagePack (values.py), and a large message travels in
 address, are recognized by their first frame, and exchange JSON.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from struct import Struct
 from typing import ClassVar, Final

@@ -7,8 +7,6 @@ who they are, and the parameters. Where two differ in it, both are told in what.
 A directory (wire/directory.py) follows, and may change later.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from hashlib import sha256
 from typing import Final

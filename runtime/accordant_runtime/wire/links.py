@@ -10,8 +10,6 @@ messages from the other side it has durably consumed. The first status on a conn
 run.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from struct import Struct
 from typing import Final

@@ -5,8 +5,6 @@ MessagePack array of its fields. Two nodes that agree on the hash of the spec, w
 makes sure of, agree on both. What is too large for a frame goes in pieces.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from struct import Struct

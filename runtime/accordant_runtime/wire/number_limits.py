@@ -11,8 +11,6 @@ as lost, which every protocol tolerates. The connection stays, since the sender'
 Numbers within 63 bits cost nothing: only what the first decoder refuses is examined.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable
 from typing import Any, Final, TypeAlias

@@ -5,8 +5,6 @@ certificate proves only who a peer is, so a message that its role never sends wo
 that were not written for it. A peer may therefore send only what its role sends to this node's.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from accordant_runtime.contract import Module, NodeId, links

@@ -8,8 +8,6 @@ allowed, hence it costs a common message nothing. Large `bytes` and strings are 
 Only the heads of the values are read here. Whether it is MessagePack at all, its decoder says.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Final
 

@@ -17,8 +17,6 @@ An opaque value is a `str`, `int` of 64 bits, `bytes`, `bool`, finite `float`, o
 (NaN does not equal itself, and JSON, in which traces are written, has no word for the rest.)
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Mapping, Sequence
 from functools import partial, reduce

@@ -7,8 +7,6 @@ A message that the receiver's version cannot represent is discarded. On a durabl
 its number, so the sender puts a `SKIP` frame in its place.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import Any, Final
 
@@ -51,7 +49,7 @@ def skipped(body: bytes) -> FrameError:
     try:
         record = msgspec.json.decode(body, type=dict[str, Any])
         return Discarded({"version": record["version"], "message": record["message"]})
-    except (msgspec.DecodeError, KeyError, ValueError, RecursionError):
+    except msgspec.DecodeError, KeyError, ValueError, RecursionError:
         return FrameError("a malformed placeholder for a discarded message")
 
 

@@ -1,7 +1,5 @@
 """`first x in s where c by k`."""
 
-from __future__ import annotations
-
 import pytest
 from accordant.diagnostics import Diagnostics
 from accordant.syntax.format import formatted

@@ -1,7 +1,5 @@
 """The bundled lease on the simulator and on processes."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

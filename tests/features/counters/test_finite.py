@@ -1,7 +1,5 @@
 """Counters in finite structures: no gaps, and no next value of the last."""
 
-from __future__ import annotations
-
 from itertools import pairwise
 
 import pytest

@@ -1,7 +1,5 @@
 """A log that is read entry by entry: proved, run, and wrong where a reader skips an entry."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """A loop over a list adds to entries and their fields, also if keys repeat."""
 
-from __future__ import annotations
-
 from textwrap import indent
 
 import pytest

@@ -1,7 +1,5 @@
 """An `await` as an argument of an output or message."""
 
-from __future__ import annotations
-
 from tests.features.data.tools import error_of, validation
 
 ASK = """protocol Ask

@@ -1,7 +1,5 @@
 """`continue` in a `for`, with and without an `await` after it."""
 
-from __future__ import annotations
-
 from textwrap import indent
 
 import pytest

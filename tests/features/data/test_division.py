@@ -1,7 +1,5 @@
 """Division and remainder by a variable."""
 
-from __future__ import annotations
-
 import accordant
 import pytest
 from accordant_runtime.load import load

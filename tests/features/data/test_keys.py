@@ -1,7 +1,5 @@
 """A map to options stands for the set of its keys that have a value."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.features.data.tools import code_of, error_of, validation, verified

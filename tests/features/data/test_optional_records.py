@@ -1,7 +1,5 @@
 """A field of an optional record is used where a test has shown that the record is there."""
 
-from __future__ import annotations
-
 from textwrap import indent
 
 import accordant

@@ -2,8 +2,6 @@
 in a procedure, and one handler for several senders. The interpreter confirms each result.
 """
 
-from __future__ import annotations
-
 from textwrap import indent
 
 import pytest

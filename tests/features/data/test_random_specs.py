@@ -1,7 +1,5 @@
 """The engines agree on random specs with these constructs, and a faulty rewrite is noticed."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

@@ -1,7 +1,5 @@
 """Put a spec through the tools."""
 
-from __future__ import annotations
-
 import accordant
 import pytest
 from accordant.diagnostics import SpecError

@@ -1,7 +1,5 @@
 """The derived invariant, the marks and the checker of histories agree on arbitrary executions."""
 
-from __future__ import annotations
-
 import random
 from collections import Counter
 

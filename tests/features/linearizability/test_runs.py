@@ -1,7 +1,5 @@
 """The histories of simulated and recorded runs are checked against the object."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Sequence
 from pathlib import Path

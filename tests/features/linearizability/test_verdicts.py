@@ -1,7 +1,5 @@
 """What `verify`, `build` and `explore` say of a `linearizable` property."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """Invariants about pending messages are found, and printed in the language."""
 
-from __future__ import annotations
-
 from itertools import product
 from pathlib import Path
 from random import Random

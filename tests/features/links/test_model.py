@@ -1,7 +1,5 @@
 """The model of links allows the deliveries that the declaration promises, and no others."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Safra's termination detection on processes; the run is checked against the model."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from accordant.pytest_plugin.fixtures import Runner

@@ -1,7 +1,5 @@
 """Claims that generated code violates must fail in the model, whatever it leaves unspecified."""
 
-from __future__ import annotations
-
 import pytest
 from accordant.diagnostics import SpecError
 from accordant.finite.evaluate import evaluate

@@ -1,7 +1,5 @@
 """A fifo link that is not reliable can stall with more messages than an instance has room for."""
 
-from __future__ import annotations
-
 import pytest
 from accordant.modelcheck.liveness.eventually import decide
 from accordant.verdict import Possible, Reachable

@@ -1,7 +1,5 @@
 """Versions of the ledger, built once."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 
 import pytest

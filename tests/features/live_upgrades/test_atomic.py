@@ -1,7 +1,5 @@
 """A migration that is killed, or whose disk is full, leaves the data wholly of one version."""
 
-from __future__ import annotations
-
 import io
 import os
 import resource

@@ -1,7 +1,5 @@
 """Upgrades of local clusters, from Python and from the command line."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import shutil

@@ -1,7 +1,5 @@
 """Everyday edits of a small spec are proved, and deployed by the command line."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Hosts of two versions: their data, their handshake and their links."""
 
-from __future__ import annotations
-
 import asyncio
 import functools
 import inspect

@@ -1,7 +1,5 @@
 """Modules of two versions of a spec, with whatever verdict a test needs."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from pathlib import Path
 from typing import Any, Final, Literal

@@ -1,7 +1,5 @@
 """Checks one step of a liveness proof."""
 
-from __future__ import annotations
-
 import dataclasses
 
 from accordant.model.liveness_rule import reduced, step_name

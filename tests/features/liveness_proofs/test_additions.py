@@ -1,7 +1,5 @@
 """A liveness proof about tasks speaks only of awaits and locals, and may use derived lemmas."""
 
-from __future__ import annotations
-
 import json
 import re
 from pathlib import Path

@@ -4,8 +4,6 @@ Each true claim is proved and confirmed by the proof checker. Each false one has
 lacks one thing that the rule asks for.
 """
 
-from __future__ import annotations
-
 import json
 
 import accordant

@@ -3,8 +3,6 @@
 Each such mutant also stalls in simulation, so its claim is really false.
 """
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

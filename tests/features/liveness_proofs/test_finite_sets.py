@@ -1,7 +1,5 @@
 """Which sets a `shrinks` accepts. An infinite one could lose elements for ever."""
 
-from __future__ import annotations
-
 import pytest
 from accordant.diagnostics import SpecError
 

@@ -1,7 +1,5 @@
 """There always is a `fresh` value, and a refusal names what really can make a handler wait."""
 
-from __future__ import annotations
-
 import json
 
 import accordant

@@ -1,7 +1,5 @@
 """`infer` says why a claim gets no proof. test_usual_argument.py has those that get one."""
 
-from __future__ import annotations
-
 import re
 
 import accordant

@@ -1,7 +1,5 @@
 """The end of an instant, chains over intervals, and nodes that stay down."""
 
-from __future__ import annotations
-
 import accordant
 import pytest
 from accordant.diagnostics import Source, SpecError

@@ -1,7 +1,5 @@
 """Liveness proofs of real protocols, their certificates, and mutants that stall."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The liveness proofs of the production Raft fail if an `arm` or a resend is dropped."""
 
-from __future__ import annotations
-
 import dataclasses
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Each condition of the proof rule: a claim is proved with it, and is false or refused without."""
 
-from __future__ import annotations
-
 import accordant
 import pytest
 from accordant.diagnostics import Source, SpecError

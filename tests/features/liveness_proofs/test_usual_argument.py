@@ -1,7 +1,5 @@
 """`verify` proves that no job of a right queue gets stuck, without a written proof."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

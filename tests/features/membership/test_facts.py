@@ -1,7 +1,5 @@
 """Facts about sets and their quorums get the verdict that evaluation on actual sets gives."""
 
-from __future__ import annotations
-
 import pytest
 from accordant.finite.domains.rigid import rigid_structure, sized_carriers
 from accordant.finite.evaluate import evaluate

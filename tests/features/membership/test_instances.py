@@ -1,7 +1,5 @@
 """Quorums of a set and shared constants in finite structures, and in conformance checking."""
 
-from __future__ import annotations
-
 import random
 from dataclasses import replace
 from itertools import combinations, product

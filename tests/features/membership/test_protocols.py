@@ -1,7 +1,5 @@
 """Protocols with changing membership or shared constants: proved, refuted, inferred and run."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

@@ -1,7 +1,5 @@
 """One test body upgrades a simulated cluster and a cluster of processes."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator, Sequence
 from contextlib import asynccontextmanager
 from itertools import count

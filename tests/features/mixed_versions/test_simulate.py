@@ -1,7 +1,5 @@
 """`simulate --from`: the code of both versions and the conversions, against the composed model."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The table `UPGRADES`: conversions and migrations without the old module."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Trace validation of clusters that change their versions or their members."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Mapping
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Pairs of versions of small protocols, and their modules."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Literal
 

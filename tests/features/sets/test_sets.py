@@ -1,7 +1,5 @@
 """Nodes that send the sets they have: proved, run, and wrong where a set is not what was sent."""
 
-from __future__ import annotations
-
 from itertools import islice
 from pathlib import Path
 from random import Random

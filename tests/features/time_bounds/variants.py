@@ -1,7 +1,5 @@
 """The specs of these tests, and edits of them."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 FOLDER = Path(__file__).parent / "specs"

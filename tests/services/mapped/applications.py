@@ -1,7 +1,5 @@
 """hordak.accord and oauth.accord on the two packages' models. Importing this sets Django up."""
 
-from __future__ import annotations
-
 import json
 import os
 import secrets

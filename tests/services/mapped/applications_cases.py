@@ -1,7 +1,5 @@
 """Ordinary `TestCase`s of the operations on django-hordak and django-oauth-toolkit."""
 
-from __future__ import annotations
-
 import json
 
 from django.db import transaction

@@ -1,7 +1,5 @@
 """The tables of bank.accord in SQLAlchemy."""
 
-from __future__ import annotations
-
 import sqlalchemy as sa
 from accordant_runtime import Rows, operations
 from sqlalchemy.orm import DeclarativeBase, Mapped, mapped_column, relationship

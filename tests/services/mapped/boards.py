@@ -1,7 +1,5 @@
 """A spec with many ways to go over a group of rows, its tables, and a comparison with memory."""
 
-from __future__ import annotations
-
 import datetime as dt
 
 import sqlalchemy as sa

@@ -1,7 +1,5 @@
 """Makes the same random calls of warehouse.accord on mapped tables and in memory."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from decimal import Decimal

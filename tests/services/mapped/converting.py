@@ -1,7 +1,5 @@
 """Models of Django that convert in SQL, and have odd names. A process can call `check` once."""
 
-from __future__ import annotations
-
 import asyncio
 
 import django

@@ -1,7 +1,5 @@
 """Eight callers of public operations on PostgreSQL, and what the server logs meanwhile."""
 
-from __future__ import annotations
-
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 

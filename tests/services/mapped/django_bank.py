@@ -1,7 +1,5 @@
 """The operations of bank.accord on models of Django, under its test runner."""
 
-from __future__ import annotations
-
 import unittest
 
 import django

@@ -1,7 +1,5 @@
 """Ordinary use of Django beside the operations of theatre.accord, with the default settings."""
 
-from __future__ import annotations
-
 import asyncio
 import sys
 import time

@@ -1,7 +1,5 @@
 """Operations on models of Django with relations, parents and fields of their own."""
 
-from __future__ import annotations
-
 import datetime as dt
 
 import django

@@ -1,7 +1,5 @@
 """Models of Django with rules of their own. A process can call one of these functions, once."""
 
-from __future__ import annotations
-
 import asyncio
 import datetime
 import sys

@@ -1,7 +1,5 @@
 """Django's commands on a service whose unmapped variables have models."""
 
-from __future__ import annotations
-
 import asyncio
 import sys
 from importlib import import_module

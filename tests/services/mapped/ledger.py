@@ -1,7 +1,5 @@
 """A spec with the usual spellings of sums, its tables, and a comparison with memory."""
 
-from __future__ import annotations
-
 import asyncio
 from random import Random
 from unittest import mock

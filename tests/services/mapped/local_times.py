@@ -1,7 +1,5 @@
 """A Django project without USE_TZ, with a second database and a field that fills itself."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import time

@@ -1,7 +1,5 @@
 """The programs of the test on django-oscar. Each runs in a process of its own."""
 
-from __future__ import annotations
-
 import os
 from concurrent.futures import ThreadPoolExecutor
 from decimal import Decimal

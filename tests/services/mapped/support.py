@@ -1,7 +1,5 @@
 """Modules as files, plain SQL beside a service, and Django in processes of its own."""
 
-from __future__ import annotations
-
 import atexit
 import shutil
 import sqlite3

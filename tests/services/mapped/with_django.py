@@ -1,7 +1,5 @@
 """The tables of warehouse.accord as models of Django. A process can call `warehouse` once."""
 
-from __future__ import annotations
-
 from functools import partial
 
 import django

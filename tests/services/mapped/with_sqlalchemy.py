@@ -1,7 +1,5 @@
 """The tables of warehouse.accord and stock.accord in SQLAlchemy, as classes and as Core tables."""
 
-from __future__ import annotations
-
 import enum
 import uuid
 from datetime import datetime

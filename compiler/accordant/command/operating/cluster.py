@@ -1,7 +1,5 @@
 """`accordant cluster`: a local cluster of processes, and orders to one that is up."""
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import json

@@ -1,7 +1,5 @@
 """What can be given to `accordant cluster` and `accordant torture`; what they do is elsewhere."""
 
-from __future__ import annotations
-
 import argparse
 from collections.abc import Callable
 

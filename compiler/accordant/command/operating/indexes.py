@@ -1,7 +1,5 @@
 """`accordant indexes`: check the indexes of a service in a database, or build them again."""
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import sys

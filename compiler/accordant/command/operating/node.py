@@ -1,7 +1,5 @@
 """`accordant node`: the runtime's command, with the compiler's check of unproved upgrades."""
 
-from __future__ import annotations
-
 import argparse
 from collections.abc import Mapping
 

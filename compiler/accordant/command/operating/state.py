@@ -1,7 +1,5 @@
 """`accordant state`: print the state of a service as JSON lines."""
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import sys

@@ -1,7 +1,5 @@
 """`accordant torture`: a cluster under load and faults, and what the checks say."""
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import signal

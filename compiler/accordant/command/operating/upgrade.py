@@ -1,7 +1,5 @@
 """`accordant cluster upgrade` and `rollback`, for a cluster that is up or down."""
 
-from __future__ import annotations
-
 import argparse
 from contextlib import closing
 from pathlib import Path

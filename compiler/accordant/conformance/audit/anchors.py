@@ -5,8 +5,6 @@ formula is false unless its value is in a row, or is computed from such values. 
 difference which other values are tried. `carriers.py` says what is done for the other variables.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Sequence
 from collections.abc import Set as AbstractSet
 

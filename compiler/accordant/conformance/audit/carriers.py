@@ -13,8 +13,6 @@ For the others, with `k` variables of a sort in the formula:
   then real, but one may be missed.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """The parameters and shared constants with which rows are evaluated."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field, replace
 from itertools import product

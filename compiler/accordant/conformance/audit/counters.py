@@ -4,8 +4,6 @@ Lowering writes `low + 1 < high` as `exists b. low < b and b < high`. If some `b
 below other values, then so is the least one. So `low < b` may be replaced by `b = low + 1`.
 """
 
-from __future__ import annotations
-
 from accordant.model.formulas.forms import rebuild
 from accordant.model.system import Model
 from accordant.model.term import (

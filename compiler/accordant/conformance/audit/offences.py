@@ -1,7 +1,5 @@
 """Counterexamples to a clause, as the keys of the rows that it reads."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from itertools import islice
 from typing import Final, NamedTuple

@@ -1,7 +1,5 @@
 """The search for the rows that break one clause."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 

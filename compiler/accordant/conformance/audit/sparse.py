@@ -5,8 +5,6 @@ is equivalent, since a key has at most one entry. The second case is usually fal
 a search for a negative stock. The search then goes through the entries, and not through all keys.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from functools import reduce
 

@@ -3,8 +3,6 @@
 See docs/protocols/embedding.md.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection
 
 from accordant_runtime.services.spellings.splitting import split

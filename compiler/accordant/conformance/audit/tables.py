@@ -5,8 +5,6 @@ model is kept as the relation of its entries, and has its initial value everywhe
 rewrites formulas to match. The column of a `single` role's node is left out.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import Any, TypeAlias, assert_never

@@ -1,7 +1,5 @@
 """The values of generated code as columns of the model, and the elements that they have."""
 
-from __future__ import annotations
-
 import enum
 from collections import defaultdict
 from collections.abc import Callable

@@ -24,8 +24,6 @@ A clause that no longer reads a row once the initial values are put in has the s
 initial state, in which the proof has shown it. It is not evaluated.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial

@@ -6,8 +6,6 @@ between two of them alike. So a few values decide whether any message could make
 node. If none could, the search need not deliver any, nor move their senders.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from itertools import pairwise
 from typing import Any

@@ -1,7 +1,5 @@
 """Runs searches until a log is explained, or the line to blame is found."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, replace
 from functools import cache, partial

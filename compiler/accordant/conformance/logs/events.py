@@ -1,7 +1,5 @@
 """The events of a spec, and the lines of a log that name them."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field

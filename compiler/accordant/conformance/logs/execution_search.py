@@ -10,8 +10,6 @@ undoing and redoing steps, so no step copies the variables of a node. States are
 exclusive or of a random 128-bit number for each fact in which they differ from the initial state.
 """
 
-from __future__ import annotations
-
 import heapq
 from collections import defaultdict
 from collections.abc import Collection, Hashable, Iterator, Mapping, Sequence

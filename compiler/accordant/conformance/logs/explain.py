@@ -1,7 +1,5 @@
 """What the spec allowed at a line that the search could not explain."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import islice
 from typing import Any, NamedTuple, TypeAlias, assert_never

@@ -1,7 +1,5 @@
 """Log files as records: dictionaries with the place that they came from."""
 
-from __future__ import annotations
-
 import codecs
 import inspect
 import json

@@ -9,8 +9,6 @@ cannot meet a dropped state again.
 bound, so it cannot reject.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Hashable, Iterable, Sequence
 from typing import Final

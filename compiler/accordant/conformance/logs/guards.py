@@ -1,7 +1,5 @@
 """The conditions in the spec that keep a handler from having an effect."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from typing import Any, NamedTuple
 

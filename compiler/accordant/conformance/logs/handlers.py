@@ -5,8 +5,6 @@ reading of a clock becomes an input. Every removal only adds behaviour, so a log
 cannot explain has no execution in the model either. Steps of different nodes then commute.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterable, Iterator
 from typing import NamedTuple
 

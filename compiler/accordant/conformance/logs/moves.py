@@ -9,8 +9,6 @@ any other node cannot enable one of theirs. A move that changes nothing, and tha
 better off without, is the only move of its state.
 """
 
-from __future__ import annotations
-
 import heapq
 from collections import Counter
 from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """The messages in flight during a search. Every operation can be undone, the latest first."""
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Hashable, Iterable, Iterator, Sequence
 from itertools import islice

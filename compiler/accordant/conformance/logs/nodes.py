@@ -1,7 +1,5 @@
 """The cluster that wrote a log, the values in its lines, and the events that it logs."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """An order of all lines in which each logged receive follows the logged send of its message."""
 
-from __future__ import annotations
-
 import heapq
 from collections import defaultdict
 from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Mapping

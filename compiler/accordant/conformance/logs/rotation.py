@@ -14,8 +14,6 @@ rotations. If the names leave the order open, the first date in each file decide
 modification times.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from collections import defaultdict

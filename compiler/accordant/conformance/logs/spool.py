@@ -1,7 +1,5 @@
 """Lists that keep most of their items in a temporary file, so a log need not fit in memory."""
 
-from __future__ import annotations
-
 import io
 import os
 import pickle

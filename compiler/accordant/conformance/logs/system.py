@@ -1,7 +1,5 @@
 """A log together with the model that is to explain it, on the cluster that wrote it."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Removes what surrounds a program's lines: compression, and the records of Docker's json-file."""
 
-from __future__ import annotations
-
 import json
 from contextlib import suppress
 

@@ -7,8 +7,6 @@ enter the network, and the next crash restores the variables and the received me
 these steps, what remains is an execution of the model.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple, TypeAlias
 

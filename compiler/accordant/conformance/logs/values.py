@@ -6,8 +6,6 @@ interchangeable, so a step needs only as many of them as it has inputs. All othe
 infinite, and their candidates are a sample.
 """
 
-from __future__ import annotations
-
 import heapq
 from array import array
 from bisect import bisect_left

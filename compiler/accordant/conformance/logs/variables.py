@@ -1,7 +1,5 @@
 """A node's variables as rows: those that a line states, and candidates for unknown ones."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from itertools import chain, combinations, islice, product
 from typing import Any, Final, assert_never

@@ -1,7 +1,5 @@
 """A check of an adapter as a document."""
 
-from __future__ import annotations
-
 from collections import Counter
 
 from accordant_runtime.contract import clock_drift

@@ -1,7 +1,5 @@
 """The schedule of a violation, in the spec's words."""
 
-from __future__ import annotations
-
 import enum
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import is_dataclass

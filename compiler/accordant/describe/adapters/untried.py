@@ -1,7 +1,5 @@
 """What a check that has found nothing has not tried, and how to add it."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Iterable, Iterator
 from typing import Final

@@ -5,8 +5,6 @@ value for every `fresh`, and shrinking may leave an answer whose question is gon
 only those that the step has used.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable
 from dataclasses import replace
 from typing import cast

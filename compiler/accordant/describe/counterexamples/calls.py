@@ -3,8 +3,6 @@
 Everything here works on text, so it serves executions of the model and runs of generated code.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 from typing import Final, Literal, TypeAlias

@@ -1,7 +1,5 @@
 """Clock readings and the passage of time, in milliseconds."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from decimal import Decimal, localcontext
 from typing import cast

@@ -4,8 +4,6 @@ Only what is true or has changed is shown. Text and data are made from the same 
 (`states.py`), so they agree.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace

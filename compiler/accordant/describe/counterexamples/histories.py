@@ -1,7 +1,5 @@
 """The operations of an execution on a linearizable object."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 
 from accordant.document.proofs import Operation

@@ -20,8 +20,6 @@ have the default. A liveness counterexample has a `loop`, unless its values grow
 repetition.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from typing import Any, TypeAlias, assert_never, cast
 

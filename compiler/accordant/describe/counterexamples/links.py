@@ -1,7 +1,5 @@
 """Which faults a counterexample needs, and which declaration would exclude it."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Whether a counterexample needs an unknown outcome or a late effect."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from itertools import islice
 

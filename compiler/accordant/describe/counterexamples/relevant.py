@@ -1,7 +1,5 @@
 """Counterexamples with only the state that the violation depends on."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from collections.abc import Collection, Iterator

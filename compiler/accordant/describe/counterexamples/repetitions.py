@@ -1,7 +1,5 @@
 """The two events that have made a `repeated` true. A state records an event only once."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator
 from dataclasses import replace
 from itertools import islice

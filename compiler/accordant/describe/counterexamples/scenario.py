@@ -1,7 +1,5 @@
 """An execution as a `scenario` of the language: its steps, and what is so at its end."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from itertools import pairwise

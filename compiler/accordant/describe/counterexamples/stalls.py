@@ -1,7 +1,5 @@
 """The bounds of a check on a stable network, and why nothing moves in a stall there."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from itertools import islice
 

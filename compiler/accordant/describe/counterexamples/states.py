@@ -5,8 +5,6 @@ A structure is read through the layouts into *places* (`a1.promised`, `c1.decisi
 outputs of the past. What is as it was initially is not shown.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from itertools import product

@@ -4,8 +4,6 @@ A declaration may rule out one execution and leave the bug, for example if a reo
 incidental. Advice to declare it would then only add an assumption.
 """
 
-from __future__ import annotations
-
 import re
 from contextlib import suppress
 from functools import lru_cache, partial

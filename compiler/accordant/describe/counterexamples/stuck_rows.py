@@ -1,7 +1,5 @@
 """The rows that services have for the values whose goal never comes, such as a stuck job."""
 
-from __future__ import annotations
-
 import re
 
 from accordant.describe.counterexamples.states import Painter

@@ -1,7 +1,5 @@
 """Where a task waits and how far its call is, in words and not as variables of the model."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass

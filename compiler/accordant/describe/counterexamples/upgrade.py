@@ -1,7 +1,5 @@
 """An execution of several versions in the names and lines of each version's own spec."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Mapping
 from typing import TYPE_CHECKING, Any, cast

@@ -4,8 +4,6 @@ Lowering binds further variables, such as `content'` for the value of an option.
 name that is taken, so the columns of a tuple `p` are `p` and `p_2`.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Sequence
 from functools import lru_cache

@@ -1,7 +1,5 @@
 """The cause of an unknown verdict, as documents have it."""
 
-from __future__ import annotations
-
 from accordant.document.proofs import Cause
 from accordant.verdict import Unknown
 

@@ -1,7 +1,5 @@
 """A failed proof, reduced to one failing step for each open claim, and the next command."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """The dependency graph of a proof: which claim needs which, as the unsat cores say."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass

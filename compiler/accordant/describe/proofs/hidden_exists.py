@@ -1,7 +1,5 @@
 """The words of an invariant that mean an `exists` without saying so, and their other spelling."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from typing import Final

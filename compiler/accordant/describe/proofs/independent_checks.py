@@ -1,7 +1,5 @@
 """The result of the proof checker as a part of a document."""
 
-from __future__ import annotations
-
 from accordant.document.proofs import Checker, Unconfirmed
 from accordant.proofcheck.whole import Checked
 

@@ -1,7 +1,5 @@
 """The result of `infer` as a document."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from msgspec.structs import replace

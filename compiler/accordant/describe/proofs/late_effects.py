@@ -1,7 +1,5 @@
 """The advice for a proof in which only the late effects of calls are open."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from accordant.describe.counterexamples.calls import part_of

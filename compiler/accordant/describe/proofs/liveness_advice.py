@@ -1,7 +1,5 @@
 """Where the usual argument shows no progress, and what to try there."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Sequence
 from typing import Final

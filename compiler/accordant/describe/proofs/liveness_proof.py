@@ -1,7 +1,5 @@
 """The written proof of an `eventually` as a part of a document."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from itertools import islice
 

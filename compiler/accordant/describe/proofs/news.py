@@ -1,7 +1,5 @@
 """The wording of what a proof announces while it runs."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from accordant.prove.observer import Exhausted, News, StillOpen

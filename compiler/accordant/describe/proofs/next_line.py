@@ -3,8 +3,6 @@
 No verdict depends on any of this.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Sequence
 from contextlib import suppress

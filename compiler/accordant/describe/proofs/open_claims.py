@@ -1,7 +1,5 @@
 """What is known of each claim that is not proved: a failing step, or undecided obligations."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 
 from accordant.describe.counterexamples.calls import title

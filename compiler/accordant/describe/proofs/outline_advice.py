@@ -1,7 +1,5 @@
 """Which outline can exclude the state before a failing step of a task: a new one, or one there."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from contextlib import suppress
 

@@ -1,7 +1,5 @@
 """`verify --profile`: where the time of a proof went, and what would make it less."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping, Sequence
 
 from msgspec.structs import replace

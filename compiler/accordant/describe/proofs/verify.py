@@ -1,7 +1,5 @@
 """The report on a spec as a document."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace

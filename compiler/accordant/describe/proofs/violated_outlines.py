@@ -6,8 +6,6 @@ is false, since the prover knows an outline of these only if it stays true after
 A stronger outline would help in neither case.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from functools import lru_cache
 

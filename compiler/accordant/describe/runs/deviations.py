@@ -1,7 +1,5 @@
 """Where in the spec a recorded run deviates from the model."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from accordant.conformance.explain import Difference, Nearest

@@ -1,7 +1,5 @@
 """The execution that a search found for a log, for an HTML page."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from itertools import islice
 from typing import Any, Final

@@ -1,7 +1,5 @@
 """The result of `check-trace` on another program's log as a document."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from accordant.conformance.logs.check import LogVerdict

@@ -1,7 +1,5 @@
 """A run of Maelstrom programs, for an HTML page. Only their messages can be seen."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 from itertools import islice

@@ -1,7 +1,5 @@
 """A run with played nodes, for an HTML page."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import replace
 from typing import Any

@@ -1,7 +1,5 @@
 """The results of `simulate` as documents, and the steps of a schedule for their HTML pages."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace

@@ -4,8 +4,6 @@ An observer of replays and of recorded runs. Variables are shown as the code has
 entries, so that a change is no larger than it was.
 """
 
-from __future__ import annotations
-
 import enum
 import hashlib
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """The result of `torture` as a document."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import assert_never
 

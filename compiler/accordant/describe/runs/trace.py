@@ -1,7 +1,5 @@
 """The result of `check-trace` as a document, and recorded steps for its HTML page."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from dataclasses import replace
 from typing import Final, assert_never

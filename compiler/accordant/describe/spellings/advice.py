@@ -1,7 +1,5 @@
 """The advice about spellings in a spec. For each piece, a test follows it to a proof."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterable, Sequence
 from typing import TypeAlias
 

@@ -1,7 +1,5 @@
 """Claims about which inference finds no lemmas."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from accordant.describe.spellings.spelling import Spelling

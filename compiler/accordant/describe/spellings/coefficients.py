@@ -5,8 +5,6 @@ equations with any coefficients. But if other code changes that difference, the 
 best a bound on it, and inference tries only the bounds whose form it has seen in the spec.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from fractions import Fraction
 from itertools import combinations

@@ -1,7 +1,5 @@
 """Integers that stand for a set or for a pair."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from accordant.describe.spellings.spelling import Spelling

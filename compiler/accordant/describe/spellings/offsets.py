@@ -1,7 +1,5 @@
 """Offsets into a list that inference cannot read as positions."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from accordant.describe.spellings.spelling import Spelling

@@ -5,8 +5,6 @@ only if each round is the node's own, and offered only if the result compiles. T
 not show that its claims and inputs mean the same, so those are checked first.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Sequence
 from itertools import takewhile

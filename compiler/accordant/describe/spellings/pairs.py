@@ -1,7 +1,5 @@
 """Ballots that are built and compared as pairs of a round and a node's identifier."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass
 from itertools import count

@@ -1,7 +1,5 @@
 """One place in a spec whose spelling hinders inference."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from accordant.diagnostics import Span

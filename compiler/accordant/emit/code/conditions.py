@@ -5,8 +5,6 @@ conditions that only decide whether the handler is enabled become early returns,
 conjunct. Questions are asked right before the condition that depends on the answer.
 """
 
-from __future__ import annotations
-
 from accordant.emit.code.expressions import Code
 from accordant.emit.code.frame import Frame
 from accordant.emit.code.simplify import asks

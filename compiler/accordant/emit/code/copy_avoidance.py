@@ -8,8 +8,6 @@ Expressions have no effects, so each rewrite is exact. Those with a question are
 their position decides when it is asked.
 """
 
-from __future__ import annotations
-
 from typing import Any, Final, TypeVar
 
 from msgspec.structs import replace

@@ -6,8 +6,6 @@ path that it had at its own statement, and it is readable only if little is repe
 part. `fits_literal` decides; the other form appends to a list at each statement.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from itertools import count
 from typing import Any, assert_never

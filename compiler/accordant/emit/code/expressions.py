@@ -5,8 +5,6 @@ Python does not need. `Code` carries how strongly a text holds together, so that
 embeds it knows whether parentheses are due.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field

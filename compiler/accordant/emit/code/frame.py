@@ -1,7 +1,5 @@
 """The frame of a handler: its lines so far, its local names, and how patterns bind them."""
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Iterable, Iterator
 from dataclasses import dataclass, field
 from itertools import count

@@ -1,7 +1,5 @@
 """Handlers: the method of each, with its line in the spec above it."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import assert_never
 

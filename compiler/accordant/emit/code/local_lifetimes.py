@@ -15,8 +15,6 @@ and for effects, whose code is moved to the end of a path. Two locals may share 
 their extents are disjoint, as in two branches of an `if`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 
 from accordant.typecheck.tree import checked, walk

@@ -1,7 +1,5 @@
 """Role classes: state, construction, dispatch, and the methods of the handlers."""
 
-from __future__ import annotations
-
 from accordant.emit.code.effects import durability
 from accordant.emit.code.expressions import Expressions
 from accordant.emit.code.frame import Lines

@@ -1,7 +1,5 @@
 """Functions and procedures: Python functions and methods, for those that code calls."""
 
-from __future__ import annotations
-
 from accordant.emit.code.copy_avoidance import without_copies
 from accordant.emit.code.effects import durability
 from accordant.emit.code.frame import Frame, Lines

@@ -4,8 +4,6 @@ The result is a list of statements like the checker's, smaller and in the same o
 that decides whether a handler is enabled is dropped, nor any question to the application.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import assert_never
 

@@ -4,8 +4,6 @@ One statement becomes one, in the same order, except that effects are collected 
 of the path (see `effects`).
 """
 
-from __future__ import annotations
-
 from typing import assert_never
 
 from accordant.emit.code.conditions import Conditions

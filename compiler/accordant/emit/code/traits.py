@@ -1,7 +1,5 @@
 """Properties of expressions and functions that decide how they are written."""
 
-from __future__ import annotations
-
 from accordant.typecheck.tree import checked
 from accordant.typecheck.tree.types import QuorumType, RoleType
 

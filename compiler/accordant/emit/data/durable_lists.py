@@ -1,7 +1,5 @@
 """Durable lists and whole durable maps, of which a step writes only what it changes."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from accordant.emit.data import types

@@ -1,7 +1,5 @@
 """Durable sets, which are stored element by element so that a step writes only what it changes."""
 
-from __future__ import annotations
-
 from accordant.emit.data import types
 from accordant.typecheck.tree import checked
 from accordant.typecheck.tree.types import SetType, Type, has_collection, has_integer

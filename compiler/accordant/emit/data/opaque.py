@@ -4,8 +4,6 @@ A proof assumes that an opaque value differs from `none`, equals itself and neve
 annotation `Hashable` admits None and NaN, so a type checker cannot enforce that.
 """
 
-from __future__ import annotations
-
 from typing import assert_never
 
 from accordant.emit.code.frame import Lines

@@ -1,7 +1,5 @@
 """The table `TYPES` of a generated module; accordant_runtime/types.py defines its notation."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from typing import assert_never
 

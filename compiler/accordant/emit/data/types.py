@@ -6,8 +6,6 @@ is always a `tuple`. Whatever is inside another value or a message, or is persis
 nothing that has left a node can change afterwards.
 """
 
-from __future__ import annotations
-
 from typing import assert_never
 
 from accordant.emit.scopes import Names

@@ -4,8 +4,6 @@ A list is a `tuple` everywhere. A map is a `dict` in a variable, and a `_FrozenM
 entries everywhere else, so that maps that are equal in the spec are equal in Python.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Final, assert_never
 

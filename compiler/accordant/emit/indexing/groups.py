@@ -7,8 +7,6 @@ still makes all its tests, so the queries may leave out any of them.
 As with a sum, no place keeps an index for this, but a table of the application can answer it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence, Set
 from contextlib import suppress
 from functools import partial

@@ -5,8 +5,6 @@ determines, so that only a write to such an entry changes it. It is *given* if i
 the element, so that it has one value during a search.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping
 from itertools import product
 from typing import Any, Final, Literal, NamedTuple, TypeAlias

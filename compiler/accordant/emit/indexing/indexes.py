@@ -20,8 +20,6 @@ The indexes of sums and of groups (groups.py) are only described, under `sums`. 
 negative and they are no part of the digest, so they change nothing about those that a place keeps.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace

@@ -1,7 +1,5 @@
 """What to write in place of a scan. That depends on the use, so it never names the form written."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from accordant.emit.indexing.index_terms import written

@@ -4,8 +4,6 @@ The scans are for notes to the user. They follow what accordant_runtime/services
 does with the code, and no verdict depends on them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from typing import Any, NamedTuple, Protocol, TypeVar
 

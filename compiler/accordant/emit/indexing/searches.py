@@ -11,8 +11,6 @@ an index for it, but the database can answer it if the variable is in a table of
 groups.py plans such queries for all other code that goes over some rows.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass

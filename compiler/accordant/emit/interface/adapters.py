@@ -1,7 +1,5 @@
 """The typed classes of each service: what its adapter implements, and what other code calls."""
 
-from __future__ import annotations
-
 import keyword
 from collections.abc import Callable, Iterator
 from typing import NamedTuple

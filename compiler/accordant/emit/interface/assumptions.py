@@ -5,8 +5,6 @@ other: whoever makes one, a program, the simulator or a cluster file, is told wh
 breaks, in the words of the spec.
 """
 
-from __future__ import annotations
-
 import re
 import textwrap
 from collections.abc import Iterator

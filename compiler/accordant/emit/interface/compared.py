@@ -3,8 +3,6 @@
 For these, the runtime gives equal payloads equal bytes. It finds the keys of a role's state itself.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 
 from accordant.emit.code.simplify import executable

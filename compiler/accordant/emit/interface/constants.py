@@ -5,8 +5,6 @@ what starts a cluster or a node of it. The function goes through the nodes as th
 stands outermost behind `forall` becomes its loops, so that it can tell of which nodes it is not so.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 from typing import Any, Final, get_args

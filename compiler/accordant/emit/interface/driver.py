@@ -1,7 +1,5 @@
 """What a module requires of its driver: links, clocks, shared constants, calls and fresh values."""
 
-from __future__ import annotations
-
 import json
 import textwrap
 from collections import defaultdict

@@ -1,7 +1,5 @@
 """A module's `__all__`: first what an application uses, then what a driver does."""
 
-from __future__ import annotations
-
 import re
 import textwrap
 from collections.abc import Collection, Iterable, Iterator

@@ -19,8 +19,6 @@ of a sender's role are exact.
 over the role. Properties, facts and ghost code do not matter: they speak of the model's nodes.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from pathlib import PurePath
 from typing import TypeAlias

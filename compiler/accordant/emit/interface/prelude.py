@@ -1,7 +1,5 @@
 """The part of a generated module that is the same in every one: events and effects."""
 
-from __future__ import annotations
-
 PRELUDE = '''\
 NodeId: TypeAlias = str
 

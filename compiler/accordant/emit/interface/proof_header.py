@@ -1,7 +1,5 @@
 """What the header of a module says of its proof: whether there is one, and on what it rests."""
 
-from __future__ import annotations
-
 import textwrap
 from collections.abc import Collection, Mapping, Sequence
 

@@ -1,7 +1,5 @@
 """Shared constants: the keyword fields of `Cluster`, and the methods that apply functions."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from accordant.emit.code.expressions import Expressions

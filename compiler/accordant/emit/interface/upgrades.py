@@ -4,8 +4,6 @@ The types of an earlier version, and those in which a migration is written, have
 the module's own. So each set is defined inside a function, which returns its names.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Literal, TypeAlias

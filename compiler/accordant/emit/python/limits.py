@@ -1,7 +1,5 @@
 """Python's limits on the nesting of a module, as errors in the spec."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 from functools import wraps

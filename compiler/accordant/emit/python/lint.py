@@ -1,7 +1,5 @@
 """What the linters of Python object to in a spec's own choices, so that a module can say so."""
 
-from __future__ import annotations
-
 from accordant.emit.code.simplify import executable
 from accordant.emit.scopes import Names
 from accordant.typecheck.tree import checked

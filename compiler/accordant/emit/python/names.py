@@ -7,8 +7,6 @@ underscores. Names are given out in source order, so the result depends on the s
 no two things of one scope share a name.
 """
 
-from __future__ import annotations
-
 import keyword
 import re
 import sys

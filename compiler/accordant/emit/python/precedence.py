@@ -1,7 +1,5 @@
 """How strongly Python's operators bind."""
 
-from __future__ import annotations
-
 from enum import IntEnum
 
 

@@ -5,8 +5,6 @@ that could end a string, start an escape or a new line, or hide what follows fro
 (control and formatting characters) are written as escapes.
 """
 
-from __future__ import annotations
-
 import inspect
 import textwrap
 import unicodedata

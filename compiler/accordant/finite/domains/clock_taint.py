@@ -1,7 +1,5 @@
 """A taint analysis: which symbols and parameters may hold values that come from a clock."""
 
-from __future__ import annotations
-
 from collections.abc import Set
 
 from accordant.finite.domains.collections import sorts_inside

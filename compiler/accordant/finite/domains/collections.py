@@ -8,8 +8,6 @@ A range can have more values than memory holds, so it is a sequence that compute
 places. Its first value is the empty one. Do not copy it into a tuple or a set.
 """
 
-from __future__ import annotations
-
 import sys
 from abc import abstractmethod
 from collections.abc import Callable, Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """The rows of a sort's own symbols (order, successor, owner, membership) for a new element."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 from collections.abc import Set as AbstractSet
 from typing import assert_never

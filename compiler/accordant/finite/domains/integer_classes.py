@@ -6,8 +6,6 @@ it: literals, arithmetic, and clocks. This is unification-based flow analysis, a
 points-to analysis. Inference joins more classes, by overriding `_flow` and `_compared`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Hashable, Iterable, Iterator
 from typing import TypeAlias
 

@@ -11,8 +11,6 @@ changes the default, since only a map that begins at that of its type is assigne
 `OTHER` is never tried for a list, on which operations would fail.
 """
 
-from __future__ import annotations
-
 from collections.abc import Container, Iterable, Iterator, Mapping, Sequence, Set
 from dataclasses import dataclass
 from typing import Final

@@ -3,8 +3,6 @@
 A send that finds no free position is not enabled: the link is full, and blocks its sender.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 
 from msgspec.structs import replace

@@ -1,7 +1,5 @@
 """Which quorums of non-node values must be enumerated, because counting does not suffice."""
 
-from __future__ import annotations
-
 from accordant.finite.fast.normal_form import Normalizer
 from accordant.model.formulas.membership import mentioned
 from accordant.model.formulas.substitute import bound_variables

@@ -1,7 +1,5 @@
 """The values at which a random execution stops, since code may let them grow exponentially."""
 
-from __future__ import annotations
-
 from accordant.finite.structure import Value
 
 _BITS, _ELEMENTS = 256, 256

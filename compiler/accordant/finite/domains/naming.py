@@ -4,8 +4,6 @@ A name is the shortest unique prefix of the sort's name and a number, from 1 for
 from 0. Enum members and services keep their names; collections are named by content.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any, assert_never, cast

@@ -4,8 +4,6 @@ A counter with thousands of values has too many pairs to store. An `Order` compu
 and can be used wherever a structure has the rows of a relation.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Set
 from itertools import repeat
 from typing import Any, TypeAlias
@@ -74,7 +72,7 @@ class Order(Set[Pair]):
         try:
             low, high = pair
             return places[low] < places[high] < self._size
-        except (KeyError, TypeError, ValueError):
+        except KeyError, TypeError, ValueError:
             return False
 
     def __iter__(self) -> Iterator[Pair]:

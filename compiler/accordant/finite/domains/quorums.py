@@ -1,7 +1,5 @@
 """Evaluation of quorum thresholds for concrete sizes, and enumeration of the quorums."""
 
-from __future__ import annotations
-
 import operator
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from itertools import combinations

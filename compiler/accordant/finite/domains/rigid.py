@@ -1,7 +1,5 @@
 """The standard interpretation of a model's rigid symbols over concrete carriers."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 from collections.abc import Set as AbstractSet
 from itertools import combinations, pairwise

@@ -5,8 +5,6 @@ quorum among given nodes, which is decided by counting (see `counted_quorums`). 
 the two relations of such a sort list the pairs only when something iterates over them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence, Set
 from dataclasses import dataclass
 from functools import cached_property

@@ -11,8 +11,6 @@ there are few kinds, a second search has them all, and a limit on its work. Unle
 the first result stands, and says which values it lacks.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping
 from functools import lru_cache
 from typing import Final

@@ -1,7 +1,5 @@
 """Substructures: a structure restricted to fewer elements of one sort."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 
 from accordant.finite.domains.collections import renewed, values_inside

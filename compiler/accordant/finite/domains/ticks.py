@@ -12,8 +12,6 @@ Under bounds, time also passes up to the last instant at which a timer may fire 
 arrive. The caller drops the ticks that go beyond a bound.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from typing import TypeAlias, cast

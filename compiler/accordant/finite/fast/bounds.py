@@ -5,8 +5,6 @@ The values that matter for a guarded variable are those of its `integers.sources
 very far apart.
 """
 
-from __future__ import annotations
-
 from collections.abc import Container, Iterable, Iterator, Sequence, Set
 from dataclasses import dataclass
 from typing import Final, TypeAlias

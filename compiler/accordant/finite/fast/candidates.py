@@ -1,7 +1,5 @@
 """The values that compiled code tries for a guarded variable that no row or equation binds."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence, Set
 from dataclasses import dataclass
 from typing import TypeAlias, Union

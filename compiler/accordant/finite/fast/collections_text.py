@@ -1,7 +1,5 @@
 """Python for the candidates of variables, and for the operations on lists and maps."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Protocol, assert_never
 

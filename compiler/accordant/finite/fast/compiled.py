@@ -4,8 +4,6 @@ Symbols, sorts and constants are passed beside the generated text, never in it. 
 results with `evaluate` on random formulas.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any, assert_never

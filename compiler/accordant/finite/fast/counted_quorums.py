@@ -8,8 +8,6 @@ Quorums of a set of nodes are counted too (see `set_quorums`). For listed quorum
 tested first and the quorums are then looked up.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence, Set
 from dataclasses import dataclass
 from typing import Any, Protocol

@@ -5,8 +5,6 @@ applies the difference when given another. Mutable rows (see `rows`) maintain th
 which the index passes on. Either way, the result depends only on the rows.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from collections.abc import Set as AbstractSet
 from typing import cast

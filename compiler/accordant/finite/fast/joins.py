@@ -5,8 +5,6 @@ supply the values, by an index lookup in a relation or function. The planner pic
 binding, and `compiled` writes the code. Estimates affect only speed.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from collections.abc import Set as AbstractSet
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Join ordering for one known structure, whose relations and carriers may be large."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from math import log2
 from typing import Final

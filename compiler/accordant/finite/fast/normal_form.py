@@ -5,8 +5,6 @@ and quantifiers. A universal quantifier becomes a negated existential: a search 
 counterexample. All bound variables are distinct, so later stages need not avoid capture.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping, Set
 from typing import assert_never
 

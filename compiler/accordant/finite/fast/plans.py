@@ -5,8 +5,6 @@ counterexample, in the order that `joins` chooses. `compiled` prints a plan as P
 `native/concrete/printer.py` as C. In both, a line opens a block if the next one is indented more.
 """
 
-from __future__ import annotations
-
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field

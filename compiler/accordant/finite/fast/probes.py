@@ -5,8 +5,6 @@ finite sort. Each of those is replaced by a fresh variable, a *probe*. An intege
 keys that have entries, and `OTHER`; so the new term has all values of the old one.
 """
 
-from __future__ import annotations
-
 from collections.abc import Container, Iterator, Set
 from itertools import count
 from typing import Final

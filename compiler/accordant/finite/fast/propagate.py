@@ -4,8 +4,6 @@ The conditions of updates repeat their context. The join planner would miss an e
 false disjunct, and scan a growing carrier instead.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 
 from accordant.model.term import (

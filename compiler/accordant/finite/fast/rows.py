@@ -4,8 +4,6 @@ A step updates them in place, at a cost proportional to the change. Each change 
 indexes, so an index is never stale.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from functools import cache
 from operator import itemgetter

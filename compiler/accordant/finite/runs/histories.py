@@ -1,7 +1,5 @@
 """Client histories of a claim of linearizability, and its object as a function on states."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Hashable, Iterator, Mapping
 from dataclasses import dataclass
 from typing import TypeAlias

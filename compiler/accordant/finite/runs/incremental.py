@@ -11,8 +11,6 @@ them between runs if they turn out to be slower. That is measured in CPU time, w
 a property is evaluated but never the result.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Iterable, Sequence, Set
 from dataclasses import dataclass

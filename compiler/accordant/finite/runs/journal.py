@@ -1,7 +1,5 @@
 """The changes of a `LiveState` since they were last read, for incremental evaluation."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping
 from typing import Literal, TypeAlias
 

@@ -7,8 +7,6 @@ Compiled programs work on this state unchanged: the rows maintain their own inde
 and a program keeps nothing of a structure between calls.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Any, cast
 

@@ -5,8 +5,6 @@ has assigned all values at once, as in `reached := {x: Point where true}`, which
 allows. A three-valued evaluation overapproximates the ghosts and sorts that are affected.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, replace
 from functools import partial

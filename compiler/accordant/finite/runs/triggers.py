@@ -10,8 +10,6 @@ Every search implies the negation. Leaving a restriction out makes a search wide
 that is done wherever the exact one would need the whole earlier state.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence, Set
 from dataclasses import dataclass
 from typing import TypeAlias

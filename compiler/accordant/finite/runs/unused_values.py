@@ -4,8 +4,6 @@ A claim such as "no other value can be chosen" ranges over all values, of which 
 But the values that are in none of the claim's rows are all alike, so one case does for them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Set
 
 from accordant.model.formulas.forms import rebuild

@@ -1,7 +1,5 @@
 """The effects of one step, evaluated: each message, output and timer operation, with repeats."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping, Sequence
 
 from accordant.finite.fast.compiled import Program

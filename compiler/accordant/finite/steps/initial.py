@@ -4,8 +4,6 @@ A new element of a carrier, or a new key of a map, needs new rows. Enumerating a
 more the longer a run is, so a relation's true rows are found by a compiled search.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping
 from itertools import product
 

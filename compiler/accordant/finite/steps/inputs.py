@@ -4,8 +4,6 @@ A compiled guard tries every combination of columns and returns all solutions at
 much for such inputs, so they are taken one value at a time, or drawn at random.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping, Sequence, Set
 from typing import Final, NamedTuple, TypeAlias
 

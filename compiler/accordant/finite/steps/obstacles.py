@@ -4,8 +4,6 @@ Conjuncts are tried in the spec's order. One is false if no choice of the unknow
 satisfies it together with the earlier true ones. The action's `conditions` have their locations.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 
 from accordant.finite.steps.successors import Machine

@@ -4,8 +4,6 @@ The model's guards ignore priority, so a proof holds whichever handler takes the
 reported execution must be one of the generated code, which tries the handlers in order.
 """
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Mapping, Sequence
 
 from msgspec.structs import replace

@@ -1,7 +1,5 @@
 """The compiled formulas, guards and updates of a machine, which similar models can share."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from contextvars import ContextVar

@@ -7,8 +7,6 @@ old value are skipped. Without equations, as when a map is cleared up to an inde
 the relation's current rows, or those where the function has another value.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Container, Iterable, Mapping, Set
 from dataclasses import dataclass
 from typing import Any

@@ -9,8 +9,6 @@ can have the same form and leave the input open: it may be about one field of a 
 about the elements of a list.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass, field
 

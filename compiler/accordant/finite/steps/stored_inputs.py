@@ -10,8 +10,6 @@ lost, except that the content of an absent option gets one value. No step depend
 An `assume` in the spec is left as it is, since its inputs need not be the columns of an option.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from dataclasses import dataclass
 

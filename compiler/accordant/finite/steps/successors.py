@@ -4,8 +4,6 @@ A `Machine` compiles each action or property on first use, and there is one per 
 computes the model's semantics independently of the code generator.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import lru_cache

@@ -1,7 +1,5 @@
 """An atom: a formula over a few variables, with the cost of using it in a lemma."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from itertools import product
 from typing import Final, Literal, TypeAlias

@@ -3,8 +3,6 @@
 `sent M(a, b) from n` entails `sent M(_, b)`, also under "for all members of a quorum".
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from functools import lru_cache
 from typing import TypeAlias

@@ -4,8 +4,6 @@ A counterexample to induction is a state of that instance. A set of its facts be
 each element is replaced by a variable.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field

@@ -4,8 +4,6 @@ The model has one relation per pair of roles and per combination of present opti
 with wildcards there is a disjunction over several relations, and saves as many lemmas.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Sequence
 from itertools import chain, combinations, islice, product
 from typing import TypeAlias

@@ -4,8 +4,6 @@ Among three nodes a quorum may be a single node, so samples cannot tell the two 
 form with one node is stronger, and easier to read and to prove.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from accordant.inference.atoms.atom import Atom, formals_for

@@ -1,7 +1,5 @@
 """Atoms for messages in flight: `pending`, `repeated(pending …)` and `… before …`."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from itertools import product
 

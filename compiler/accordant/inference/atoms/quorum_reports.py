@@ -1,7 +1,5 @@
 """Atoms for quorum reads, in which a reader takes the greatest value that nodes report."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from accordant.inference.atoms.atom import EXISTS, Atom

@@ -1,7 +1,5 @@
 """Atoms of the form "all members of some quorum satisfy P"."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from itertools import combinations, product
 

@@ -4,8 +4,6 @@ The sets are those that the spec takes quorums of, such as a node's configuratio
 message or a shared constant.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from itertools import combinations_with_replacement
 

@@ -6,8 +6,6 @@ Nor do they mention a local outside its scope, or an answer that has not come. W
 annotation of each `await`, and few formulas of that form hold in all samples by accident.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 

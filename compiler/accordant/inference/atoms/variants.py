@@ -1,7 +1,5 @@
 """Atoms for variables that hold unions or nested options: each case with some of its fields."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from accordant.inference.atoms.atom import (

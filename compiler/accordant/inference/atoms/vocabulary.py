@@ -7,8 +7,6 @@ The search prefers cheap lemmas, so atoms that are easy to read are cheap: posit
 ones, and those about a single node or message.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from itertools import combinations_with_replacement, product
 from typing import assert_never

@@ -9,8 +9,6 @@ The atom must not depend on how the claim was written. Quantifiers are therefore
 first, and a term that the witness is only compared with (`m.input = n.value`) becomes a variable.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from accordant.inference.atoms.atom import EXISTS, PART, Atom, byzantine_nodes, rows, variables

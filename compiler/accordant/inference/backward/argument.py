@@ -1,7 +1,5 @@
 """The state of a backward search: its claims, their obligations, and what each proof uses."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable
 from enum import Enum, auto
 from typing import NamedTuple, TypeAlias

@@ -5,8 +5,6 @@ language reads an inequality with one clock as rounded and one with several as e
 consequence is weakened where it changes between the two.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import combinations, product

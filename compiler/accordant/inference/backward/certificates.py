@@ -4,8 +4,6 @@ No pre-image has such a witness. With it, two quorums meet in one node, and pre-
 the messages of that node.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from itertools import islice, product
 

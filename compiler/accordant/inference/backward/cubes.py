@@ -4,8 +4,6 @@ An implicant of a pre-image is flattened, so that each equation can be dropped, 
 simple consequences. Its approximation is the cheapest part of that which no sample satisfies.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from functools import cache, cached_property
 from itertools import islice, permutations

@@ -4,8 +4,6 @@ In this normal form a universal formula is a literal, `not exists …`. That an 
 content is an atom; see `presence`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from itertools import islice, product
 from typing import TypeGuard

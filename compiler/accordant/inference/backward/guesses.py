@@ -6,8 +6,6 @@ it reads: whether the rows that these steps leave are there, and whether their c
 is also split by how its numbers compare. A cube with a missing row is a lemma with a witness.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cache, cached_property

@@ -6,8 +6,6 @@ is true only for a deep reason. `CompiledSamples` keeps cubes close to their pre
 the simplest ones first.
 """
 
-from __future__ import annotations
-
 from abc import ABC, abstractmethod
 from collections import Counter
 from collections.abc import Iterable, Iterator

@@ -8,8 +8,6 @@ the claim, and the search backtracks to the claims that used it.
 A `Policy` makes the choices that depend on the kind of samples.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Iterable, Sequence
 from itertools import islice

@@ -4,8 +4,6 @@ A query is compiled to nested loops. The cheapest literals are found by implicit
 MaxSAT solver proposes some, and each sample that satisfies them shows a larger set to avoid.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from functools import cache, partial
 from itertools import count

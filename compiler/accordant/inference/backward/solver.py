@@ -5,8 +5,6 @@ that an implicant can name these. Instantiation is incomplete, and sums, lists a
 uninterpreted, so a counterexample to induction (CTI) may be spurious.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass

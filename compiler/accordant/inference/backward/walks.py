@@ -4,8 +4,6 @@ An approximation that only a long execution refutes leads the search far astray.
 are long here, and every step of a walk changes the state.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from functools import cached_property
 from itertools import islice, product

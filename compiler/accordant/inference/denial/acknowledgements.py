@@ -6,8 +6,6 @@ certificate is still *possible* if each member of a quorum has sent it or has no
 (term, ballot, view).
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """Formulas of the form "premises imply a conclusion" as lemmas."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 
 from accordant.inference.atoms.atom import Kind, occurrences, positive

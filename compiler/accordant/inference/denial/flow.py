@@ -4,8 +4,6 @@ Two columns are related if one term occurs in both, or if their terms are compar
 compares unrelated columns costs more.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from itertools import product

@@ -5,8 +5,6 @@ frame is a small set of literals that no mask of a reachable state includes; hit
 This is the discovery of denial constraints from evidence sets. The frames are not those of IC3.
 """
 
-from __future__ import annotations
-
 from array import array
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass

@@ -8,8 +8,6 @@ There are three instances. Most lemmas are found in the first, and the rest in o
 orders. A large one is asked only about the obligations that the prover leaves undecided.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Callable, Sequence
 from dataclasses import replace

@@ -5,8 +5,6 @@ origin. Since the language is finite, "no lemma excludes this state" is an answe
 satisfies every inductive invariant in the language, and so does the state after any step from it.
 """
 
-from __future__ import annotations
-
 from array import array
 from collections.abc import Callable, Collection, Iterator
 from dataclasses import dataclass

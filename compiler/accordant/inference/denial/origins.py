@@ -5,8 +5,6 @@ What holds of all bindings is described by the maximal sets that each has a matc
 only shrink as more states are seen, so a refuted lemma gives way to its strongest true weakening.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator
 from functools import lru_cache, reduce
 from itertools import combinations, product

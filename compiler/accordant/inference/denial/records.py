@@ -4,8 +4,6 @@ A record is a sent message, an output, a node, or an entry of one of its maps or
 extended by the successor of a field, an element of a set in it, or the message that it answers.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import cache, cached_property

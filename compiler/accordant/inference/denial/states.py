@@ -4,8 +4,6 @@ The number of an ordered value is its rank, so comparisons need no table. In the
 the table of each symbol, `N` the size of each sort, and `Q` the quantified formulas seen so far.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, assert_never

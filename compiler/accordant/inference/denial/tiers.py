@@ -5,8 +5,6 @@ always has a short lemma against that. So a lemma is preferred if it excludes al
 the same step fails in the same way, and otherwise one from the smallest language.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Sequence
 from itertools import islice
 from typing import Protocol

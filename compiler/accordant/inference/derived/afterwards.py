@@ -4,8 +4,6 @@ After `replies += peer`, the model has `replies = Node` as a test of the earlier
 `peer`. It becomes a test of `replies` again when no element is taken to be `peer`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 
 from accordant.inference.derived.literals import applications, simplified

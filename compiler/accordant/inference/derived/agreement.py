@@ -5,8 +5,6 @@ These are guesses: code may store different things under one such key.
 Needed by tests/inference/derived/outbox.accord.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from itertools import combinations, permutations
 

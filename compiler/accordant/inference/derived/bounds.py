@@ -3,8 +3,6 @@
 In an ordered type a gap of one or more means `<`. Only a counter's successor gives a negative gap.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from functools import lru_cache
 from typing import NamedTuple, TypeAlias

@@ -1,7 +1,5 @@
 """A derived lemma, before it is proved."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import dataclass
 from enum import Enum, auto

@@ -1,7 +1,5 @@
 """Formulas about locals, restated for the row of a message or a late call that was made of them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence, Set
 
 from accordant.inference.derived.candidate import rule

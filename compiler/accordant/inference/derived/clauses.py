@@ -1,7 +1,5 @@
 """Invariants as implications with their variables in front."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass
 

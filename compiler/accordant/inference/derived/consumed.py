@@ -6,8 +6,6 @@ guesses: code may put it back, or send it twice.
 Needed by tests/inference/derived/task_launched_once.accord.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from accordant.inference.derived.candidate import Candidate, Kind

@@ -1,7 +1,5 @@
 """All candidates for one model."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 
 from accordant.deadline import Deadline

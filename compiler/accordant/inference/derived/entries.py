@@ -4,8 +4,6 @@ A literal ties the two forms together: `forall k: local(k) = value[k]`. No equat
 therefore `literals.solved` cannot replace one by the other.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 

@@ -4,8 +4,6 @@ A holder has the facts that are common to all its creations. A step that finds a
 knows these facts, and passes them on to the holders that it makes.
 """
 
-from __future__ import annotations
-
 import pickle
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence, Set

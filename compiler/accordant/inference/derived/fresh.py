@@ -3,8 +3,6 @@
 Needed by `FRESH` in tests/inference/derived/specs.py.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """What can hold a fact over time: a waiting task, an answer, a message, a late call, a variable."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property

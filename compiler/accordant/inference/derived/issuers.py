@@ -8,8 +8,6 @@ local it may be another local, or `group_of(key)`. An `Issuer` says where to fin
 Needed by tests/inference/derived/counter_per_key.accord.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 

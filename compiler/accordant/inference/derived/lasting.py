@@ -1,7 +1,5 @@
 """What each outline says of the late calls and outputs in its scope, for the advice in a report."""
 
-from __future__ import annotations
-
 from accordant.inference.derived.flow import Flow
 from accordant.inference.derived.late_calls import of_late_calls, of_outputs
 from accordant.inference.derived.seeds import as_lemmas

@@ -6,8 +6,6 @@ together with the derived facts that tie them to the arguments.
 Needed by `LATE_CALL` in tests/inference/derived/specs.py.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 
 from accordant.inference.derived.candidate import Candidate, Kind

@@ -3,8 +3,6 @@
 Needed by `GUARD` in tests/inference/derived/specs.py.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 
 from accordant.inference.derived.bounds import Bound, Gaps, closed

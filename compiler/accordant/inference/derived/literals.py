@@ -1,7 +1,5 @@
 """Conjunctions of literals: simplifying under them, solving their equations, splitting cases."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from functools import lru_cache
 from itertools import chain, islice, product

@@ -8,8 +8,6 @@ is guessed to keep what held when it was made, such as that its row is marked as
 Needed by tests/inference/derived/locks/vouchers.accord.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import combinations_with_replacement
 from typing import NamedTuple

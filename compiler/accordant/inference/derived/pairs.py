@@ -7,8 +7,6 @@ number that was drawn from a field of a table's rows.
 Needed by tests/inference/derived/growing_pair.accord.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from itertools import islice, product
 from typing import Final, TypeAlias

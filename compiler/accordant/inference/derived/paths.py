@@ -4,8 +4,6 @@ Lowering has merged the branches of a handler into conditional updates. They are
 and the parameters that only name a value of the state are replaced by that value.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cached_property, lru_cache

@@ -4,8 +4,6 @@ A place is one column of a symbol. A step copies a value to a place if its guard
 value in other places. A value that comes from anywhere else, as from a request, may be any value.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cached_property

@@ -6,8 +6,6 @@ that step must keep has to hold already, in terms of the answer.
 Needed by `ANSWER` in tests/inference/derived/specs.py.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator, Sequence, Set
 
 from accordant.inference.derived.candidate import Candidate, Kind, rule

@@ -6,8 +6,6 @@ finds `sent Accept(b, Cell(_, _))`. Here the field is guessed to be the whole va
 Needed by tests/inference/derived/kept_record.accord.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from accordant.inference.derived.candidate import Candidate, Kind, rule

@@ -6,8 +6,6 @@ reads a local from outside its task can tell the difference, so the others get n
 Needed by tests/inference/derived/test_scopes.py.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from accordant.inference.derived.candidate import Candidate, Kind, rule

@@ -5,8 +5,6 @@ nobody else wrote meanwhile. So whatever the task has read, tested or written is
 true of the state. That is a guess, which `locks.py` states and the prover checks.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from itertools import product

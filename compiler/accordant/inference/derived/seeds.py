@@ -3,8 +3,6 @@
 Needed by tests/services/specs/commit.accord.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from accordant.deadline import Deadline, OutOfTime

@@ -5,8 +5,6 @@ the option is set, that its first column is `a`, and that its second is `b`. So 
 known while another has changed.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from typing import NamedTuple
 

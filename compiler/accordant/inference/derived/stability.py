@@ -4,8 +4,6 @@ A relation rises when it gains a row, and a list when it is appended to. A value
 without an order both rises and falls when it is written.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 from enum import Flag, auto
 from functools import lru_cache

@@ -6,8 +6,6 @@ behind for good, and that stays true.
 Needed by tests/inference/derived/checkout.accord.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator, Sequence
 
 from accordant.inference.derived.literals import applications, is_bound, simplified, table_of

@@ -1,7 +1,5 @@
 """Candidates as named lemmas: terms for the prover, and text where the language has one."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Collection, Iterable, Iterator, Set

@@ -5,8 +5,6 @@ They speak of `armed`, which only the model of such a proof has. Those of an `ev
 arms it again. All are proved before they are used.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from accordant.inference.derived.candidate import rule

@@ -5,8 +5,6 @@ terms without a name. Then each is written with the holder's own values and the 
 far as equations and bounds allow. What another step could make false is left out.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from functools import lru_cache

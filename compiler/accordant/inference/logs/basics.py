@@ -1,7 +1,5 @@
 """Templates of lemmas about a log in maps and its history variables, without any message."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from itertools import product
 

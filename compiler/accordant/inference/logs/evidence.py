@@ -4,8 +4,6 @@ A formula that stays true once it holds is its own history. To record it would s
 sampled step, so it is evaluated when a lemma asks for it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from functools import cache, partial
 from typing import Any

@@ -1,7 +1,5 @@
 """The formulas from which lemmas about a replicated log are made."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Generic, TypeVar

@@ -5,8 +5,6 @@ once they hold. As relations these keep quantifier alternations out of nearly al
 integers for indexes they would have infinitely many rows, and are definitions instead.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from itertools import chain, count
 

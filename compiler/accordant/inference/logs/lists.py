@@ -3,8 +3,6 @@
 `l[i] = e` is one relation over all columns of an entry, so that it is printed as one comparison.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property

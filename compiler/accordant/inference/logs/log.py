@@ -3,8 +3,6 @@
 A leader appends entries during its epoch, and a quorum stores them. An entry is a row of columns.
 """
 
-from __future__ import annotations
-
 from abc import ABC, abstractmethod
 from collections.abc import Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """A log in maps from an ordered index to entries. A variable of the node says where it ends."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from itertools import product

@@ -4,8 +4,6 @@ It may name an entry of a leader's log, acknowledge a prefix, say that a prefix 
 a vote. Samples decide which it does. A weaker meaning is tried only where a stronger one fails.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 from itertools import permutations, product
 

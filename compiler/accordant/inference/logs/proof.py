@@ -3,8 +3,6 @@
 These are candidates, since samples decide which of them hold of a protocol.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from itertools import islice
 from typing import NamedTuple

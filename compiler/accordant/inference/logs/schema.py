@@ -4,8 +4,6 @@ The templates are in `basics` and `meanings`. Each is a `Family` with optional g
 lemmas with the fewest guards that no sample refutes. They count only once they are proved.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterator, Sequence
 from functools import cache, cached_property, partial
 from itertools import combinations

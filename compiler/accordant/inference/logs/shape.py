@@ -4,8 +4,6 @@ The handlers suggest some candidates. The first one that random executions confi
 epoch the leader's log only grows, and every log is a prefix of a leader's.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import replace
 from functools import lru_cache

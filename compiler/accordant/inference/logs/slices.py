@@ -1,7 +1,5 @@
 """Sublanguages of `denial`, for the lemmas that the log templates lack, as on the election."""
 
-from __future__ import annotations
-
 from accordant.inference.denial.acknowledgements import tallies
 from accordant.inference.denial.records import WHOLE, Slice
 from accordant.inference.logs.histories import Histories

@@ -1,7 +1,5 @@
 """The subjects of lemmas about a replicated log: the rows of messages, outputs and variables."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass
 

@@ -4,8 +4,6 @@ Elections and crashes are rare, and one node at a time may be partitioned away. 
 walks from an archive of states, as Go-Explore does (Ecoffet and others, 2021).
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Hashable, Iterator
 from itertools import islice
 

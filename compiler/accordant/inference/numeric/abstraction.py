@@ -6,8 +6,6 @@ type. Any other class becomes a sort with one value, and a condition on it becom
 the step. It is a heuristic: lemmas are translated back, and proved over integers.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from functools import cached_property

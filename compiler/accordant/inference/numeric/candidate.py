@@ -1,7 +1,5 @@
 """A candidate lemma: true in all samples, and not proved yet."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from functools import cached_property
 

@@ -7,8 +7,6 @@ literal. Parameters and the contents of lists and maps belong to no class. The c
 inference, whose lemmas are verified.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from itertools import pairwise
 

@@ -4,8 +4,6 @@
 form. Over integers it finds no term at which to instantiate the first.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from accordant.inference.lemma import Lemma

@@ -7,8 +7,6 @@ A plain frame has a few variables for nodes and keys. Other frames have a variab
 of a history, or of a set, option or map that holds integers or lists; its rows guard them.
 """
 
-from __future__ import annotations
-
 import random
 from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence

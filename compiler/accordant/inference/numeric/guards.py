@@ -4,8 +4,6 @@ A spec may quantify over all values of a counter, but over integers only between
 over those that are in the state.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping
 
 from msgspec.structs import replace

@@ -4,8 +4,6 @@ A candidate that is not inductive relative to the others is dropped, until a fix
 is in `selection`; this module chooses the hypotheses and the solver attempts of each obligation.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from dataclasses import replace
 

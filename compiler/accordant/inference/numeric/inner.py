@@ -4,8 +4,6 @@ They are enumerated from the types of the frame's lists and maps, and give `mini
 prefixes for lemmas about their contents. See `frames` for the term.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from functools import partial

@@ -1,7 +1,5 @@
 """Linear forms: integer terms as sums of multiples of terms that are not linear themselves."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Mapping
 

@@ -5,8 +5,6 @@ or difference of two, on three, and on the linear forms that the spec itself com
 is near 0 or near one of the spec's literals. Conditions of the frame serve as further guards.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from collections import defaultdict
 from collections.abc import Hashable, Iterable, Iterator, Sequence

@@ -4,8 +4,6 @@ That is how a spec with a `counter` would spell a log, so `abstraction` can make
 offsets into it. It is a heuristic: the lemmas are translated back, and proved over real lists.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 

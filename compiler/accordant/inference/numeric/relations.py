@@ -5,8 +5,6 @@ holds in all rows of a frame, or in all that satisfy one or two conditions. Leng
 of maps are quantities like any other (see `mining`).
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import cached_property

@@ -3,8 +3,6 @@
 This is a syntactic check of range restriction, as for safe queries in relational calculus.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping
 
 from accordant.model.formulas.forms import branches, lift_conditionals, negation_normal

@@ -5,8 +5,6 @@ fixed width for each row. Packing is linear, so a linear form of columns is that
 packed integers. A set of rows is a mask with the top bit of each of their lanes.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from math import gcd
 from typing import TypeAlias

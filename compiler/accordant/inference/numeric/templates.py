@@ -4,8 +4,6 @@ They come from the model's symbols and from the spec's own expressions. Sums tha
 mention are added: of each integer variable over its keys, and the size of each set.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import combinations, permutations, product
 from typing import Literal, TypeAlias

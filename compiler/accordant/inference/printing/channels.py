@@ -1,7 +1,5 @@
 """Which of the relations of a message a formula of the language refers to."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from accordant.inference.printing.values import ANY

@@ -1,7 +1,5 @@
 """Clocks and deadlines as a spec writes them; the inverse of `lower.environment.clock_terms`."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 from functools import partial
 

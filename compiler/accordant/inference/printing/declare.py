@@ -4,8 +4,6 @@ Lemmas that share their first premise, or differ in only one premise, are merged
 named after its content, and the costliest get a comment on what needs them.
 """
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence

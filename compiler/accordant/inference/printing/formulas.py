@@ -4,8 +4,6 @@ The layouts say which variable, message or order a symbol stands for. `Inexpress
 a formula that the language cannot express, and which therefore cannot be a lemma.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from functools import partial

@@ -4,8 +4,6 @@ Of `sent M(a, _) implies p` and `sent M(_, b) from n implies q` this makes
 `sent M(a, b) from n implies p and q`. Each place of the row gets one variable for all of them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Iterable, Sequence
 from dataclasses import dataclass
 from math import inf

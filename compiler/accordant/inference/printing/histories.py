@@ -1,7 +1,5 @@
 """Derived history relations as declarations of the language."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from accordant.inference.printing.declare import folded

@@ -3,8 +3,6 @@
 A variable that only names a stored value is replaced by that value.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass
 

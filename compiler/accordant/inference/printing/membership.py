@@ -1,7 +1,5 @@
 """Quantifiers over the quorums of a set, and calls of shared constants, as a spec writes them."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import islice

@@ -1,7 +1,5 @@
 """Names for inferred invariants, derived from their formulas."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 

@@ -1,7 +1,5 @@
 """Questions about pending messages, in the language."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection
 from dataclasses import dataclass, replace
 

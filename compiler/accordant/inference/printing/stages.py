@@ -1,7 +1,5 @@
 """`invoked R(…)` and `linearized O(…)`, the formulas for the ghosts of linearization points."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from functools import partial
 from itertools import islice

@@ -1,7 +1,5 @@
 """Mailboxes and delayed calls as a spec writes them; the inverse of `typecheck.tasks.formulas`."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 
 from msgspec.structs import replace

@@ -5,8 +5,6 @@ Their text contains `UNWRITTEN` until it is combined into that of a whole value,
 text still contains it cannot be stated.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from itertools import islice

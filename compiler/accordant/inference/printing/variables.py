@@ -1,7 +1,5 @@
 """The names of quantified variables."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from typing import TypeAlias
 

@@ -4,8 +4,6 @@ Each conclusion about a record is tested under all small sets of guards at once,
 the weakest ones.
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field

@@ -4,8 +4,6 @@ Every conclusion is offered for every record that has the terms for it. Samples 
 conditions it holds, and the prover whether it is needed.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from itertools import combinations, permutations, product
 from typing import NamedTuple

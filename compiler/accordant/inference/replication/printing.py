@@ -1,7 +1,5 @@
 """The lemmas about a replicated log as declarations, with the histories that they need."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from functools import partial
 

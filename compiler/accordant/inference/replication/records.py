@@ -4,8 +4,6 @@ A record is a node, two nodes with what one has noted about the other, or a row 
 as a sent message. A row comes once for each of its nodes, whose variables it is compared with.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from itertools import count

@@ -4,8 +4,6 @@ An obligation is proved from the claims so far, or else from all candidates. Whe
 dropped, its weaker variants take its place.
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Sequence
 from typing import TypeAlias

@@ -5,8 +5,6 @@ column of the states in which it is false, sign-extended from the last state. So
 -1 and negation is `-`, as in a circuit; conjunction is `|` and disjunction is `&`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Sequence
 from functools import reduce
 from itertools import product

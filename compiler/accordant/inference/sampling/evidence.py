@@ -5,8 +5,6 @@ it tries to refute a lemma by random walks from the states that satisfy all but 
 Refuting states are kept as further starting points, since rare states are near each other.
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable, Mapping, Sequence
 from functools import partial

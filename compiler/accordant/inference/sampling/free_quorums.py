@@ -4,8 +4,6 @@ A proof knows only these facts, so a lemma that holds by counting majorities of 
 useless. Free quorums refute it. They are also small, so executions get far in few steps.
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import Iterable, Iterator
 from dataclasses import replace

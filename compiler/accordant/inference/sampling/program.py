@@ -1,7 +1,5 @@
 """Atoms compiled to the bytecode that table.c interprets, for given carrier sizes."""
 
-from __future__ import annotations
-
 from array import array
 from collections.abc import Mapping, Sequence
 from math import prod

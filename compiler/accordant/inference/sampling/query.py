@@ -3,8 +3,6 @@
 This is a relational query, which `finite.steps.stepping` compiles to loops over indexed rows.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence, Set
 
 from accordant.finite.fast.compiled import known_sizes

@@ -7,8 +7,6 @@ Whatever the spec leaves open (constants, owners of ordered values, faulty nodes
 each initial state. Otherwise a property of one such choice would pass for an invariant.
 """
 
-from __future__ import annotations
-
 import random
 from abc import ABC, abstractmethod
 from collections import defaultdict

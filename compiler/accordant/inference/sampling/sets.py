@@ -4,8 +4,6 @@ A step can send only a set that the instance has, and there are millions of sets
 sets are part of the state, and an extra step fills an unused one with the elements to send.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator
 
 from msgspec.structs import replace

@@ -6,8 +6,6 @@ for lack of a third value or a fourth node, and from a smaller one, where a quor
 Parameters are chosen for many faults and many minimal quorums.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterator, Mapping
 from functools import partial
 from itertools import product

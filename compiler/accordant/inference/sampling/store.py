@@ -5,8 +5,6 @@ were chosen for another source easily mislead it. Before it uses a lemma, it tes
 store. So a state that any source has reached refutes the lemmas of all.
 """
 
-from __future__ import annotations
-
 from abc import ABC, abstractmethod
 from collections.abc import Sequence
 from dataclasses import dataclass, field

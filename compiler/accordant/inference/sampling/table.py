@@ -4,8 +4,6 @@ A column is a bitmap of states, and a query is a backtracking join that intersec
 computed on demand by table.c, or without a C compiler by the slower `Columns`.
 """
 
-from __future__ import annotations
-
 import ctypes
 import struct
 from abc import ABC, abstractmethod

@@ -4,8 +4,6 @@ Integers and lists are not truncated. Inputs are small, near a literal of the sp
 value, so that comparisons come out both ways. Each walk has its own instance and parameters.
 """
 
-from __future__ import annotations
-
 import random
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence, Sized

@@ -1,7 +1,5 @@
 """The dependency graph of a proof: the claims, and the hypotheses that each one needs."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable
 
 from accordant.inference.lemma import Lemma

@@ -4,8 +4,6 @@ Existential lemmas slow the prover down. So it gets only those that the claim ne
 and *hints*: those that were added to exclude the prover's own counterexamples.
 """
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Generalization: from a counterexample to induction to candidate lemmas that exclude it."""
 
-from __future__ import annotations
-
 import random
 from array import array
 from collections.abc import Collection, Iterable, Iterator, Sequence

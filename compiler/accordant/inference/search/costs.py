@@ -4,8 +4,6 @@ Short lemmas about causes are usually true. Long ones that are unrelated to the 
 accidents of the samples. Each `Focus` is a set of penalties; they are tried in order.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Sequence
 from typing import Final, NamedTuple

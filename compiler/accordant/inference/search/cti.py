@@ -4,8 +4,6 @@ The step depends only on some cells of the state, its *core*. A fact is taken to
 the same value in 64 *worlds*, one per bit, that agree in the core and are otherwise random.
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field

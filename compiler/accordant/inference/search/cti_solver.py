@@ -5,8 +5,6 @@ serves every set of hypotheses. The solver also chooses the *witnesses*: the ele
 claim is false after the step.
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import Iterable, Sequence
 from functools import partial

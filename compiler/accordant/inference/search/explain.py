@@ -5,8 +5,6 @@ the facts in which it differs from the state. explain.c solves it, or without C 
 RC2.
 """
 
-from __future__ import annotations
-
 import ctypes
 import random
 from abc import ABC, abstractmethod

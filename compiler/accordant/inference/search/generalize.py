@@ -4,8 +4,6 @@
 would then need its own lemma.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from itertools import combinations, compress, product
 

@@ -4,8 +4,6 @@ If there is no proof, the last model becomes a counterexample to induction. It c
 instance hides: among three nodes one has the greatest epoch, but a proof cannot use that.
 """
 
-from __future__ import annotations
-
 import dataclasses
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from contextlib import suppress

@@ -4,8 +4,6 @@ A claim that the prover rejects usually fails with one more node or value, and S
 faster. If a larger instance is too slow, *lean* ones enlarge one sort and shrink the others.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from accordant.deadline import OutOfTime

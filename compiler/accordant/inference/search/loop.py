@@ -9,8 +9,6 @@ Some lemmas are false or useless, so the search is best-first: it works on the n
 been cheapest so far.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable
 from dataclasses import dataclass, field

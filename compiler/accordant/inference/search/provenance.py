@@ -5,8 +5,6 @@ to be the cheapest explanation, but without it each lemma about a cause must be 
 effect (Zhang and others, Basilisk, 2025). Functional dependencies are mined too.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import product
 from typing import TypeAlias

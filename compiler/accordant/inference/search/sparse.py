@@ -6,8 +6,6 @@ relation becomes a few *slots*, each with a variable for each field. This can on
 counterexamples, which the prover then finds.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterator, Sequence
 
 from msgspec.structs import replace

@@ -4,8 +4,6 @@ An explanation inherits accidents of its state: two fields name the same node, o
 the promised one where "no greater" would do.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 
 from accordant.inference.atoms.atom import NEVER, Atom, canonicalize

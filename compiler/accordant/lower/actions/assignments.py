@@ -10,8 +10,6 @@ entry, so `tries(j)` is `if expired(j) then limit(j) else tries(j)`. This needs 
 It is right because the checker only accepts loops whose iterations are independent.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 from functools import cache

@@ -6,8 +6,6 @@ Links, validation and conformance checking need that too. So each statement is a
 the condition `p in peers and p != self`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from msgspec.structs import replace

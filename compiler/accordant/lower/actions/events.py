@@ -1,7 +1,5 @@
 """The fields of an event as parameters of its action."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Literal
 

@@ -16,8 +16,6 @@ of primitive effects; each is then applied for all elements together. The checke
 it that no round reads what another writes.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import nullcontext
 from functools import partial

@@ -1,7 +1,5 @@
 """The size beyond which a handler is refused."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from accordant.diagnostics import Code, Diagnostic, Span, SpecError

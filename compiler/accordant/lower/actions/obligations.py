@@ -6,8 +6,6 @@ So an obligation that precedes such a decision gets an action of its own, which 
 where code would raise, and asserts `false`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass

@@ -9,8 +9,6 @@ from them, and joins are planned from their equations. So a handler is lowered i
 again with sharing if one of its terms exceeds `INLINE`.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from functools import lru_cache
 from math import prod

@@ -10,8 +10,6 @@ conditions on which the code gets there. That is why this scope tracks the path 
 loops.
 """
 
-from __future__ import annotations
-
 from collections import ChainMap
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager

@@ -7,8 +7,6 @@ blocked in the model, and a proof would miss all that the real node does afterwa
 for a node whose `on start` or `on recover` declines: it is up all the same.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 

@@ -17,8 +17,6 @@ these marks commute, and making them all at once equals making them one by one, 
 argument above applies.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from functools import reduce

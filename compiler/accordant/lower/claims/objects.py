@@ -5,8 +5,6 @@ recorded histories evaluates them. The marks have become ghost code before (see
 `linearization_points`).
 """
 
-from __future__ import annotations
-
 import dataclasses
 from collections.abc import Iterator
 

@@ -1,7 +1,5 @@
 """Lowering of scenarios: which actions a step can be, and what is said of their parameters."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from itertools import groupby
 

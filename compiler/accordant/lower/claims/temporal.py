@@ -6,8 +6,6 @@ guard and no other update reads these symbols, so the protocol has the same exec
 them, and every engine checks such properties like any other.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from itertools import combinations_with_replacement
 from typing import NamedTuple

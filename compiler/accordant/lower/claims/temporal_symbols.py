@@ -1,7 +1,5 @@
 """The symbols behind `old`, `before`, `repeated` and `history`; `temporal` gives them updates."""
 
-from __future__ import annotations
-
 from typing import Any, TypeVar, cast
 
 from msgspec import Struct

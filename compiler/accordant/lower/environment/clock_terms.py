@@ -1,7 +1,5 @@
 """`now`, `deadline(…)` and inequalities between clocks, as terms. See `clocks` for the model."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Final
 

@@ -24,8 +24,6 @@ reading or any later one, which covers every delay that the runtime may draw. A 
 idle even if no handler accepts the timeout; that step is `skip_timeout_…`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from msgspec.structs import replace

@@ -11,8 +11,6 @@ sent both, and each node received one.
 On a link without duplicates, the copy is pending for one receiver only.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from accordant.lower.actions.assignments import Loop

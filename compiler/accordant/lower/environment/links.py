@@ -10,8 +10,6 @@ equal only among the sends of one run of a loop. So the head of the queue satisf
 receipt. On `at most once` links, equal messages have different rows and any one stands for all.
 """
 
-from __future__ import annotations
-
 import dataclasses
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import cache, partial

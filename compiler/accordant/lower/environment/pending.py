@@ -5,8 +5,6 @@ then a formula has a placeholder for each `Query`, applied to the query's variab
 replaces it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 

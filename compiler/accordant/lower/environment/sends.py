@@ -6,8 +6,6 @@ fixed number of parameters, so it cannot choose a position for each iteration of
 Such a statement therefore gets a relation of its own, with `job` as a further column.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial

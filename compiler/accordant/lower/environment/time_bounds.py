@@ -17,8 +17,6 @@ event (`typecheck.environment.time_bounds` refuses the specs in which it might n
 arms or sends has at least a millisecond left, since the bounds are positive.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from msgspec.structs import replace

@@ -6,8 +6,6 @@ known to be totally ordered, with a least one. All axioms here are universal, so
 solver no new values to instantiate with.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import assert_never
 

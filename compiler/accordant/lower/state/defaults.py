@@ -1,7 +1,5 @@
 """What variables hold before the first step, and what a crash or a `clear` gives back to them."""
 
-from __future__ import annotations
-
 from accordant.lower.state.storage import Storage
 from accordant.lower.terms.collections import default_value
 from accordant.lower.terms.expressions import Scope

@@ -9,8 +9,6 @@ One message may have several relations: one for each pair of roles, and for each
 `some` and `none` in its optional fields. A test is therefore a disjunction over them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from functools import partial

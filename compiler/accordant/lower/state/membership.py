@@ -6,8 +6,6 @@ of `s` becomes one about all `p` and their bases, so it applies to any set that 
 whether or not that set is an element of a sort.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from msgspec import Struct

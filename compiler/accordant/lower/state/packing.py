@@ -4,8 +4,6 @@ Unpacking is free: a set is the predicate `contains`, a map the function `get`. 
 predicate or function apart again where it can, and otherwise joins its entries.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 from itertools import islice

@@ -1,7 +1,5 @@
 """Axioms for the parameters that a spec uses as integers."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from accordant.lower.state.storage import Storage

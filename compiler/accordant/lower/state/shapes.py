@@ -9,8 +9,6 @@ The ballot of `none` is a fixed value, the *blank* of its sort. Otherwise one va
 rows, and equal values could not be recognized by comparing their columns.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import assert_never
 

@@ -13,8 +13,6 @@ A *layout* records how that was done, so that reports can put the values togethe
 deals with values inside other values, and `histories` with messages.
 """
 
-from __future__ import annotations
-
 import dataclasses
 from collections.abc import Collection, Iterable, Iterator
 from dataclasses import dataclass

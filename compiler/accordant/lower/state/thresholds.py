@@ -1,7 +1,5 @@
 """Lowering of quorum declarations, fault limits and facts."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Literal, assert_never
 

@@ -6,8 +6,6 @@ votes(n, v)`. `merge` writes the equivalent `votes(n, v) or (n = self and v = vo
 shows that the set only grows.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 
 from accordant.lower.terms.values import (

@@ -5,8 +5,6 @@ Every engine must implement the model's operations on lists, so the language's a
 of one element or of none.
 """
 
-from __future__ import annotations
-
 from functools import cache, reduce
 from typing import TypeAlias, assert_never
 

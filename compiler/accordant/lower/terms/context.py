@@ -9,8 +9,6 @@ In code, a need becomes an obligation, since Python would raise. In a formula it
 depends on the value that the term has out of range.
 """
 
-from __future__ import annotations
-
 from abc import ABC, abstractmethod
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, contextmanager

@@ -4,8 +4,6 @@
 values below `j`, so it is exact in an instance that truncates the counter.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import TypeAlias

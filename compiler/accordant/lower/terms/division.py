@@ -6,8 +6,6 @@ model thus stands under the condition that its divisor is positive, and no verdi
 an engine makes of another.
 """
 
-from __future__ import annotations
-
 from accordant.lower.terms.context import DIVISOR, Context
 from accordant.model.term import ONE, ZERO, Number, Term, arithmetic, at_most, equal, ite, negation
 from accordant.typecheck.tree import checked

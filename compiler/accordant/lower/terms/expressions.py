@@ -5,8 +5,6 @@ the node that steps and the values of its variables so far, and a condition may 
 in a formula every variable is read from the state as it is.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Final, assert_never
 

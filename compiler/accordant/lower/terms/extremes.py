@@ -4,8 +4,6 @@ Sets of code are finite, so such an element exists unless the set is empty. The 
 since no first-order axiom does; it disables no step.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from msgspec.structs import replace

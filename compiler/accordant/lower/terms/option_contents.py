@@ -11,8 +11,6 @@ Code that reads `o.f` has a description for each field that it reads. Where the 
 value is a conjunct around them, all of these become the variables of that test.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from typing import Any, Final, NamedTuple, TypeVar, cast, get_args
 

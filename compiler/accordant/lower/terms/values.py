@@ -7,8 +7,6 @@ scalar, and a union the `Parts` of its columns. Contents, elements and keys are 
 columns: see `packing`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
 from functools import cache

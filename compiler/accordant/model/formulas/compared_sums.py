@@ -4,8 +4,6 @@ The content of an option is a further variable of a sum that reads it. So a spec
 sums over nodes can have one over nodes and contents in its model.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from functools import reduce

@@ -6,8 +6,6 @@ Negation normal form with quantifiers pushed inwards (miniscoping) is what made 
 measurements: a quantifier that reaches fewer atoms has fewer instances.
 """
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from typing import Final, Literal, assert_never

@@ -4,8 +4,6 @@ They are built and recognised here, so that lowering, the evaluators and inferen
 form.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from functools import partial

@@ -3,8 +3,6 @@
 Like those in `term`, they only fold what is equal in every structure.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from accordant.model.term import (

@@ -3,8 +3,6 @@
 Lowering and inference both build them here, so an inferred lemma means what its text says.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from itertools import product

@@ -1,7 +1,5 @@
 """Substitution and the one-point rule on terms."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 
 from accordant.model.formulas.forms import instantiate

@@ -8,8 +8,6 @@ That all rows have this form is an invariant, `padded R`. The prover shows it li
 searches that start from an arbitrary state require it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from itertools import islice
 from typing import assert_never

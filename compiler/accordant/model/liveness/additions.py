@@ -8,8 +8,6 @@ Nothing here is trusted. `extended` changes only the `proof` of a claim, and the
 obligation fail, like a written one. `pipeline/proof/liveness_additions.py` chooses the additions.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 

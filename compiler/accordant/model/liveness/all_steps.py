@@ -4,8 +4,6 @@ For safety, a model can leave out the steps that change nothing but timers, or n
 liveness they count: a node that ignores an event has taken it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from msgspec.structs import replace

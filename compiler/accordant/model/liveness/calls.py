@@ -1,7 +1,5 @@
 """The ends of calls to services."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from accordant.model.liveness.context import Context

@@ -1,7 +1,5 @@
 """A claim about a model: the nodes that it relies on, its fixed values, and what may block."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from accordant.model.answers import answers_in, may_decline

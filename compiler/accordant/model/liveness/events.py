@@ -7,8 +7,6 @@ the claim says `without retry`, if its node is Byzantine, or while its handler h
 those that depend on the state.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Collection, Iterator, Sequence
 

@@ -15,8 +15,6 @@ The analysis keeps a set of *unbounded* variables. Its invariant is that the ass
 satisfy the formula give all other variables together finitely many tuples of values.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Sequence, Set
 from functools import cached_property
 

@@ -4,8 +4,6 @@ The rule is sound for any steps that the type checker would accept. Reading make
 each formula is well formed, it has no stray variable, and no two variables have one name.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Sequence
 from typing import Any
 

@@ -15,8 +15,6 @@ No spec can make `T` finite: it is opaque, so it has no `total`; no constant can
 drawn value, and be true of used values only. Then the whole assumption counts, as any other does.
 """
 
-from __future__ import annotations
-
 from accordant.model.answers import answers_in
 from accordant.model.system import Action, Model
 from accordant.model.term import TRUE, Term, conjunction, conjuncts

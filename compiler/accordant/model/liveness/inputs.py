@@ -1,7 +1,5 @@
 """What the application owes after `with fair`: requests, and answers to questions."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 
 from accordant.model.answers import may_decline

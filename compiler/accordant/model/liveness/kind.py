@@ -1,7 +1,5 @@
 """What each kind of event has to define."""
 
-from __future__ import annotations
-
 from abc import ABC, abstractmethod
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import ClassVar, NamedTuple, TypeAlias

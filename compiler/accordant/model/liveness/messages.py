@@ -20,8 +20,6 @@ only with it. For `fifo`, every send sets it: there are finitely many links, so 
 sends only on those that are sent on infinitely often, and these do not stall.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Sequence
 
 from msgspec.structs import replace

@@ -1,7 +1,5 @@
 """How a spec writes the ghosts of the tail. This is only for messages; no proof depends on it."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from itertools import product
 

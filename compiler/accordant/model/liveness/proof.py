@@ -7,8 +7,6 @@ missing before. The prover treats a probe like any action with an `assert`, so i
 invariants there.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 

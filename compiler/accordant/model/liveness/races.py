@@ -5,8 +5,6 @@ the follower restarts its timer while `beat` is armed, then `beat` fires first. 
 as `due_before(leader.beat, follower.election)`, and needs no arithmetic on time.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from itertools import product
 

@@ -4,8 +4,6 @@ Each takes the state of the proof, the `name` of its obligations and the `writte
 the state with further obligations, and with what is known if they hold.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from itertools import pairwise, product

@@ -9,8 +9,6 @@ Such a call causes nothing, and does not count among the steps that keep time fr
 A *cause* is the name of a message, timer or call: see `cause_of`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Sequence
 from functools import cached_property
 from graphlib import CycleError, TopologicalSorter

@@ -1,7 +1,5 @@
 """A step of the model with the events that it takes, and helpers to build such steps."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """The ghost relations that stand for events, and their rows."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from typing import TypeAlias
 

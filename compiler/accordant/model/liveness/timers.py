@@ -8,8 +8,6 @@ Those steps still disarm a timer, so they are added here. Without them, a proof 
 timer that is gone.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from accordant.model.clocks import rounded

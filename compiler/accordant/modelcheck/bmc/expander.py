@@ -18,8 +18,6 @@ the values of its free variables.
 Integers, lists and maps have no finite carrier. `symbolic` adds them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from itertools import product
 from math import inf

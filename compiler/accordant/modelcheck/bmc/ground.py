@@ -1,7 +1,5 @@
 """Grounding: the tables of a model's symbols in one scope, for the `Expander`."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from copy import copy
 from itertools import combinations, product

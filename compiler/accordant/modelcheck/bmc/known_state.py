@@ -10,8 +10,6 @@ meanings are one interpretation of those functions. So `unsat` holds of the unbo
 `sat` is only a suspicion.
 """
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Iterable, Mapping, Sequence
 from typing import Any, NamedTuple, TypeAlias
 

@@ -3,8 +3,6 @@
 This is bounded model checking of one path: Z3 unrolls its actions with the times as unknowns.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from itertools import pairwise

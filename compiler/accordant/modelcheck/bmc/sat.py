@@ -8,8 +8,6 @@ Calculus, 1968) are made only for the gates that a question needs.
 This module knows nothing of models and terms.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property

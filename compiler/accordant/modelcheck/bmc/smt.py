@@ -7,8 +7,6 @@ Python objects around terms cost several times as much. The terms live as long a
 This module knows nothing of models and terms, apart from the operators.
 """
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager

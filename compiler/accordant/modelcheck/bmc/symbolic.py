@@ -10,8 +10,6 @@ Lists and maps are treated alike: see `symbolic_collections`, and `symbolic_doma
 of variables. A model with none of these needs no Z3, and gets a `BooleanCircuit`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from functools import cache, partial, reduce
 from itertools import combinations, product

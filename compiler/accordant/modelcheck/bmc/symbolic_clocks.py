@@ -1,7 +1,5 @@
 """Round values in a solution: clocks start at 0 and ticks are whole milliseconds, if possible."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Final
 

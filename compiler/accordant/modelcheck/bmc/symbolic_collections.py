@@ -7,8 +7,6 @@ its number among the values of its sort, which takes the part of a place; the em
 Operations are exact. Only the lists that are free or stored have a greatest length, `longest`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from itertools import chain, combinations, product
 from typing import Any, Final, NamedTuple, TypeAlias, TypeVar

@@ -3,8 +3,6 @@
 Z3 enumerates them with blocking clauses. Random soft constraints spread the solutions.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from random import Random
 

@@ -5,8 +5,6 @@ They come from its sources (see `finite.domains.integers`) and from its bounds (
 it is limited to `WIDTH`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import partial
 from itertools import product

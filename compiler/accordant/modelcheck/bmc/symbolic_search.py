@@ -12,8 +12,6 @@ A depth counts single steps where Z3 solves the formula. For the SAT solver it c
 Needed by `LARGE_AMOUNT` in benchmarks/ablation/mutants.py.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from itertools import takewhile

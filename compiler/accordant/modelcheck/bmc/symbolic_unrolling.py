@@ -9,8 +9,6 @@ Bounded Model Checking of Asynchronous Systems, 2012). Each step is taken in the
 before it, so every solution is an execution; and an execution of n steps fits in n rounds.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable, Sequence
 from dataclasses import replace

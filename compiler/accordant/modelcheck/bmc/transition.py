@@ -5,8 +5,6 @@ state and not with the number of steps, and rows of the next state are built on 
 quorums, counters may have gaps too: a proof does not know that successors reach every value.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from functools import cached_property

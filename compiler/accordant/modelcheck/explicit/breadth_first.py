@@ -4,8 +4,6 @@ The native engine searches, or without a C compiler the evaluator. Neither is tr
 execution is replayed, and a violation does not count if it is due to an instance's greatest value.
 """
 
-from __future__ import annotations
-
 from abc import ABC, abstractmethod
 from collections.abc import Collection, Hashable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace

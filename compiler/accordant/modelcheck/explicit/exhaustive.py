@@ -8,8 +8,6 @@ There is no partial-order reduction. Invariants mention nearly every variable, s
 little, and it would lose the shortest counterexample. `benchmarks.commuting` gives its best case.
 """
 
-from __future__ import annotations
-
 import dataclasses
 import math
 import time

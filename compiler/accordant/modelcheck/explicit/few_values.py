@@ -13,8 +13,6 @@ This is a heuristic: a spec can count the different values that it has seen. So 
 values, and say that the instance lacks the others.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Hashable, Iterator, Mapping
 from dataclasses import dataclass

@@ -4,8 +4,6 @@ An instance in which a reachable handler never runs says little. If a sort has g
 a further handler, growing it again is put off until all other instances are finished.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Set
 
 from accordant.model.system import Model

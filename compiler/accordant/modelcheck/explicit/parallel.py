@@ -1,7 +1,5 @@
 """`explore` with a pool of workers, each of which searches one instance at a time."""
 
-from __future__ import annotations
-
 import math
 import time
 from collections.abc import Callable, Iterator

@@ -9,8 +9,6 @@ Novelty search finds most of these bugs too. But only this search shows that an 
 shortest one, and that an instance has no violation.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING

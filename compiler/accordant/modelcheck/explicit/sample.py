@@ -1,7 +1,5 @@
 """A sample instance of a model, for tests and benchmarks."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from accordant.finite.domains.collections import LENGTH

@@ -4,8 +4,6 @@ Integer inputs take a few representative values (see `few_values`), and the read
 zones, as for timed automata (see `native.safety_zones`).
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass, replace
 from itertools import groupby, islice

@@ -1,7 +1,5 @@
 """The initial states of an explicit-state search, and a description of what its instance lacks."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 
 from accordant.deadline import Deadline

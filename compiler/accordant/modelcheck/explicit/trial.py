@@ -1,7 +1,5 @@
 """Breadth-first search by the evaluator, for as long as compiling the instance would not pay."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Collection
 

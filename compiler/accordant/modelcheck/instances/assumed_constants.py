@@ -4,8 +4,6 @@ Few may do: of 20,000 ways to link three nodes with each other and give them num
 make a ring. So a solver enumerates them, with a blocking clause for each solution.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from random import Random
 

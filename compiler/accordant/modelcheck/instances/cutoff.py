@@ -10,8 +10,6 @@ This requires that no formula depends on unused values. `exists b: Ballot: sent 
 not. `forall b: Ballot: b <= highest` does, and then the argument does not apply.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import pairwise
 

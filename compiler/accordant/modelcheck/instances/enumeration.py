@@ -5,8 +5,6 @@ supplies the values of the parameters that go with them. Reports list the instan
 verdicts depend on them, so a change here changes results. `agenda` shares work among them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Container, Iterable, Iterator, Mapping, Sequence
 from itertools import combinations_with_replacement, islice, product
 from operator import mul

@@ -4,8 +4,6 @@ A handler counts as reachable only if there is an execution of the code that run
 never runs keeps no check from passing; the checks for vacuity report that.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator
 
 from accordant.deadline import time_left

@@ -4,8 +4,6 @@ There is one initial state for each interpretation (`Meaning`) of the constants 
 spec's assumptions. If there are too many, only the first are taken, and `are_all` is false.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Hashable, Iterator, Mapping, Sequence
 from itertools import combinations, islice, product
 from math import prod

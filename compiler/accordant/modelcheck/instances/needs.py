@@ -6,8 +6,6 @@ step: an instance without one has no violation either, and the sizes of one that
 good place to start.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Hashable, Iterable, Iterator, Mapping, Sequence
 from functools import lru_cache
 from itertools import product

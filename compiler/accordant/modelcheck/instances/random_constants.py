@@ -5,8 +5,6 @@ Values drawn at random rarely satisfy it, and then no node ever takes a step. So
 given to a solver as assumptions, and one of each unsat core is dropped until the rest has a model.
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import Iterator, Mapping
 from itertools import cycle

@@ -1,7 +1,5 @@
 """Chooses the carriers of a scenario's instance: its nodes, its named values, and spare values."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from itertools import combinations
 from math import comb

@@ -6,8 +6,6 @@ given values of the parameters. Where the sets are *free* instead, a scope gives
 abstract quorums, of which only the facts are known.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Hashable, Iterator, Mapping, Sequence
 from dataclasses import dataclass

@@ -4,8 +4,6 @@ A set of founders or a leader per view has many values even in a small instance,
 permutations of each other. A model names no node, so one representative of each orbit is enough.
 """
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Iterator, Mapping, Sequence
 from itertools import permutations, product
 from math import factorial, prod

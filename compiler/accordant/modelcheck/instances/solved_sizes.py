@@ -6,8 +6,6 @@ reached. Then it looks for an execution with about these sizes, which also shows
 number of requests that lead there. The result is only a hint at the instance to check.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from typing import Final, NamedTuple

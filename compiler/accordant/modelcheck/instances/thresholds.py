@@ -7,8 +7,6 @@ A *threshold* is any literal that meets a size, in a comparison, a key or a slic
 come through variables, as in `credit := 5 - size(open)`.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Set
 from typing import Final, TypeAlias

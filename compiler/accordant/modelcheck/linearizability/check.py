@@ -14,8 +14,6 @@ and then with many (see `long_histories`).
 Needed by tests/features/linearizability/specs/tickets.accord.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass

@@ -9,8 +9,6 @@ and the checker has rejected the history of that execution. One that the checker
 within its bounds is dropped, and is not among those that the report counts.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from itertools import islice
 from random import Random

@@ -13,8 +13,6 @@ Every field is stored as a set of rows: one for a plain value, at most one for a
 no blanks, which would break the symmetry of an instance.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import partial
 from itertools import combinations_with_replacement

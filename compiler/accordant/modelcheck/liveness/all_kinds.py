@@ -1,7 +1,5 @@
 """A claim's second check, with each kind of value of a setting; see `finite.domains.settings`."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from accordant.finite.domains.integers import integer_range

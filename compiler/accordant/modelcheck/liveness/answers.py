@@ -6,8 +6,6 @@ is ignored. The model has no record of that, so such a step counts as given ever
 the handler declines: a cycle can take turns with them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Sequence
 from itertools import product
 from typing import Final, NamedTuple

@@ -13,8 +13,6 @@ bounds their number as it does that of the nodes, and the search for livelocks l
 bound. So such steps are left out here, unless that search does not apply.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterable, Iterator
 from itertools import product
 

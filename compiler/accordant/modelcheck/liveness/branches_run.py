@@ -4,8 +4,6 @@ The graph that decides a claim records only handlers. It is built once more with
 branch, so that no sensor can change a verdict. That ends as soon as all branches have run.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import replace as changed
 

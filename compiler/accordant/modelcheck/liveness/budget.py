@@ -16,8 +16,6 @@ fair cycle of the bounded model is one of the original:
 A verdict that rests on a budget holds only within it, and states it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import replace as changed
 from itertools import pairwise

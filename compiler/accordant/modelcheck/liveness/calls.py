@@ -11,8 +11,6 @@ node, keys and arguments, which `unknown` takes and `answered` sends.
 delays that call.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Final, NamedTuple
 

@@ -14,8 +14,6 @@ serve the others. That it does is checked where such loops are found, in `livelo
 checked here.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import partial

@@ -13,8 +13,6 @@ The number of a new row runs out in the same way. It only has to be no key of a 
 set of used values, and nothing to recycle.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from itertools import combinations
 

@@ -20,8 +20,6 @@ values to decide the property (see `bounds`).
 Needed by tests/modelcheck/abstractions/crowded.accord.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from contextlib import suppress
 from dataclasses import replace

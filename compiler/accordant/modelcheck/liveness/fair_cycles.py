@@ -15,8 +15,6 @@ fair cycle has the steps that send or take the event. Those are removed, and the
 again (E. Allen Emerson, Chin-Laung Lei, Modalities for Model Checking, 1987).
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field

@@ -26,8 +26,6 @@ A step that would store a value outside the instance's ranges is not taken eithe
 enabled, so no cycle that omits them is fair, and its state is marked with the event `_BEYOND`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from dataclasses import replace as changed

@@ -7,8 +7,6 @@ A property holds only if some instance *decides* it: all its states were checked
 could have failed there, and the instance's bounds hid nothing that a subclass of `Survey` needs.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import closing, suppress
 from copy import copy

@@ -1,7 +1,5 @@
 """One instance of a labelled model (see `fairness`): its state graph, and paths as executions."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """A lasso of a labelled model as a counterexample in the model itself."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from itertools import compress, islice
 

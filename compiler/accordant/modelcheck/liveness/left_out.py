@@ -1,7 +1,5 @@
 """The bounds that the sizes of instances put on executions; see `reductions`."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import Final
 

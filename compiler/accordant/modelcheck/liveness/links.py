@@ -15,8 +15,6 @@ kinds of backlog make no difference to any node, and are dropped unless a formul
 Every execution of the resulting model is one of the original, with links that are large enough.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from typing import Final
 

@@ -24,8 +24,6 @@ The search is not complete. An instance whose values run out before the goal is 
 Needed by tests/modelcheck/liveness/livelock_passes.accord.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace

@@ -6,8 +6,6 @@ Losing fewer only leaves more steps enabled, so this is the worst case. The hist
 sent, since formulas may read them; deliveries read a copy that the step clears.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from msgspec.structs import replace

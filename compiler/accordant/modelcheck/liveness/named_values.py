@@ -16,8 +16,6 @@ Where the size of a set is compared with a literal, or with an integer that no s
 count rows beyond that number. With any other use of a sum over the type, they count all rows.
 """
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Mapping, Sequence
 from typing import Final, Literal, TypeAlias

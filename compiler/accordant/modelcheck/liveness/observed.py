@@ -4,8 +4,6 @@ That is more than its formulas. Fairness is owed to a `fair` question or a call 
 repeated with the same arguments, so a slice must keep whatever these are computed from.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from accordant.finite.steps.priority import event_inputs

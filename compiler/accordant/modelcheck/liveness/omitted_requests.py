@@ -8,8 +8,6 @@ substitutes one of them in each repetition. There are countably many, so each ge
 turns. The solver has to show that no other value exists; see `known_state`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Sequence
 from typing import Final, NamedTuple
 

@@ -5,8 +5,6 @@ integers, and the least value above given bounds. Nodes and opaque values have n
 chooses; an instance orders them as its carriers do.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from itertools import combinations

@@ -27,8 +27,6 @@ A property that holds is checked again with lost messages (see `loss`). That can
 Needed by tests/modelcheck/liveness/possible_pick.accord.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from functools import cached_property
 

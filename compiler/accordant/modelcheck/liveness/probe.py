@@ -8,8 +8,6 @@ rests on this, although none is given without it.
 Needed by benchmarks/broken/snapshot_installed_for_ever.accord.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from functools import partial

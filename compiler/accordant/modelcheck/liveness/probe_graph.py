@@ -8,8 +8,6 @@ That is sound for the same reason as the search of an incomplete instance: the g
 edges, and each state has all its labels. A poor imitation costs only time.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import replace as changed
 from functools import cache

@@ -13,8 +13,6 @@ a test fails if one does not. The numbers of nodes and the parameters are bounds
 its line says that it holds in the listed instances.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from typing import Final, TypeAlias, TypeVar

@@ -3,8 +3,6 @@
 A reason has the form "problem; advice". The line follows the problem.
 """
 
-from __future__ import annotations
-
 from typing import Final, TypeVar
 
 from msgspec.structs import asdict

@@ -4,8 +4,6 @@
 C. A state is an integer: the bits of its layout without the labels.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import replace
 from functools import cache

@@ -4,8 +4,6 @@
 another. Such a claim does not pass. Nor is it refuted, since it may hold for each number of values.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from functools import cached_property
 

@@ -16,8 +16,6 @@ States are compared by fingerprints of 63 bits. A step that overflows ends the e
 budget does not count. No verdict rests on this: a claim that it does not violate stays open.
 """
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from enum import IntEnum
@@ -99,7 +97,7 @@ class AllRuns:
                 if (found := next(self._turns)) is not None:
                     self.has_ended = True
                     return search.shortened(*search.in_model(found))
-        except (StopIteration, NoCompiler, OutOfTime):
+        except StopIteration, NoCompiler, OutOfTime:
             self.has_ended = True
         return None
 

@@ -1,7 +1,5 @@
 """How much work the novelty search of a model gets, beside the exhaustive searches."""
 
-from __future__ import annotations
-
 from accordant.finite.domains.integers import has_computed_values
 from accordant.model.sorts import ListSort
 from accordant.model.system import Model

@@ -5,8 +5,6 @@ time that the state stores, or the end of one of the spec's durations. In half o
 clocks run at one rate. In the others some run fast throughout, and the rest slow.
 """
 
-from __future__ import annotations
-
 from random import Random
 from typing import cast
 

@@ -1,7 +1,5 @@
 """Gives turns to the novelty search in C, with one seed for each core that it may use."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Sequence
 from functools import partial
 from random import Random

@@ -1,7 +1,5 @@
 """Writes the C file of a model: the code of its steps and claims, and the tables of `spec.h`."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from functools import partial
 from typing import Final, NamedTuple

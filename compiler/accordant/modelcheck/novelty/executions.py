@@ -1,7 +1,5 @@
 """Turns the path to a point into an execution of the model, without the steps it does not need."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 from copy import copy
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """The instances of a search, their initial states, and how they share the work."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field

@@ -4,8 +4,6 @@ Python takes again each path that C reports, and compares the states at its end.
 on the word of the C code alone.
 """
 
-from __future__ import annotations
-
 import _ctypes
 import ctypes
 from array import array

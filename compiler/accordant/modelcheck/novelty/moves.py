@@ -5,8 +5,6 @@ supplies the fields of a message or a timer, inputs with too many values to enum
 positions of sent messages.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from enum import Enum, auto
 from functools import cached_property

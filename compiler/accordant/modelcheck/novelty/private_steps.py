@@ -5,8 +5,6 @@ does not run, in order to begin it, and the step can only enable that. So it com
 but the faults that end its wait, and `all_runs` may take it first.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Collection, Iterator
 

@@ -11,8 +11,6 @@ depends on what it does not find. Limits count work, so the seed determines the 
 Needed by benchmarks/broken/wraft_term_falls.accord.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from functools import cached_property

@@ -4,8 +4,6 @@ A message takes any position above all earlier ones, and the search supplies tha
 on each link is the same as with the least free position, so the executions are the same.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable
 
 from msgspec.structs import replace

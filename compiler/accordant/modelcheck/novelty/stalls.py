@@ -5,8 +5,6 @@ After each short search, some of its points at which the goal is owed get a *tai
 `liveness/probe.py` has to find a fair cycle there.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from typing import Any, Final, NamedTuple
 

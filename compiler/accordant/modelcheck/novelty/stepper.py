@@ -4,8 +4,6 @@ A point has more than the model's state: the messages that have not arrived yet.
 message that was ever sent arrive again, but most such steps change nothing.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass

@@ -6,8 +6,6 @@ state: a stored value, its neighbour, or its sum with or difference from another
 values at which a comparison such as `used + amount <= LIMIT` changes its result.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from random import Random
 from typing import cast

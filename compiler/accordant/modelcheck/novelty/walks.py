@@ -3,8 +3,6 @@
 They find shallow bugs while the compiler runs, and where there is none.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from random import Random
 from typing import Final

@@ -10,8 +10,6 @@ A scenario is impossible only after an exhaustive search. If an execution may on
 values (see `cutoff`), the search is repeated with more; if that stays so, it is `unknown`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import closing, suppress
 from math import inf

@@ -11,8 +11,6 @@ Nodes and names are stored in the state, so symmetry reduction still applies to 
 of their sorts (see `native.symmetry`).
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Hashable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import combinations, starmap

@@ -6,8 +6,6 @@ turns with it, whose execution may be longer. The evaluator replays either.
 Needed by `FOURTEEN_LAMPS` in tests/modelcheck/test_scenario_visit.py.
 """
 
-from __future__ import annotations
-
 import sys
 from contextlib import closing
 from dataclasses import dataclass, replace

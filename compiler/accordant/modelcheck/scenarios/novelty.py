@@ -3,8 +3,6 @@
 Each view shows the scenario's next line, so the furthest states get as much work as the first.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from accordant.finite.structure import Structure

@@ -5,8 +5,6 @@ to the instance's ranges. Of the selected ticks (see `finite.domains.ticks`), a 
 shortest that it needs for free; any other is an open step, and never follows another tick.
 """
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from itertools import chain, takewhile

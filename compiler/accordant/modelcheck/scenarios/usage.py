@@ -5,8 +5,6 @@ execution leaves enough spare values. A step uses its arguments, and the values 
 changes. Symbols outside the cone of influence do not count, since no step depends on them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping
 
 from msgspec.structs import replace

@@ -4,8 +4,6 @@ The code is the same for all instances of a model: it reads the sizes of carrier
 symbols at run time.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from itertools import pairwise

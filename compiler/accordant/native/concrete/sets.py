@@ -6,8 +6,6 @@ equation that computes those members as one value, by which the set is looked up
 table. The equation follows from the guard, which keeps all its conjuncts.
 """
 
-from __future__ import annotations
-
 from collections.abc import Container, Iterator
 
 from msgspec.structs import replace

@@ -1,7 +1,5 @@
 """Translates the values and tables of a finite structure to those of `tables.h`, and back."""
 
-from __future__ import annotations
-
 import ctypes
 from array import array
 from collections.abc import Iterable, Iterator, Sequence

@@ -1,7 +1,5 @@
 """`audit`: whether the rows of some services satisfy the invariant of a spec's proof."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Mapping

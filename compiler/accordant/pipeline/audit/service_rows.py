@@ -1,7 +1,5 @@
 """Reads the services of an audit into tables, and changes nothing where they are stored."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 from collections.abc import Callable, Coroutine, Mapping

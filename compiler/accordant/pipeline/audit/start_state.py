@@ -3,8 +3,6 @@
 `conformance/audit/verdicts.py` says why a pass is sound under these conditions.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator
 
 from accordant_runtime.groups import enum_groups, group_of, service_of

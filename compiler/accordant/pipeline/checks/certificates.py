@@ -1,7 +1,5 @@
 """The file of a certificate."""
 
-from __future__ import annotations
-
 import os
 import tempfile
 from pathlib import Path

@@ -5,8 +5,6 @@ checker can decide it, and otherwise the claim is model checked. The trial confi
 recheck checks the proof again, against the spec as written.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterator
 from dataclasses import dataclass

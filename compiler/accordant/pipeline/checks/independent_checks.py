@@ -1,7 +1,5 @@
 """The two independent checks of a verification: the proof checker and the interpreter."""
 
-from __future__ import annotations
-
 import time
 from dataclasses import dataclass
 from functools import partial

@@ -1,7 +1,5 @@
 """The interpreter's opinion on verdicts: proved claims on random executions, and replays."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from functools import partial

@@ -1,7 +1,5 @@
 """Executions of the model, in the terms of the interpreter."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from fractions import Fraction

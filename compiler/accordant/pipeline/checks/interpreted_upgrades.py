@@ -1,7 +1,5 @@
 """Executions of two composed versions, in the terms of the interpreter's own upgrade."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
 

@@ -11,8 +11,6 @@ The validator itself refuses a module that defines a name twice or too late, has
 defines nothing, or gives a class special methods.
 """
 
-from __future__ import annotations
-
 import ast
 import re
 from collections.abc import Iterable, Iterator, Sequence

@@ -1,7 +1,5 @@
 """One run of the translation validator, under a time limit and through the cache."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Final

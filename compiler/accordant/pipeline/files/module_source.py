@@ -1,7 +1,5 @@
 """A generated module read as text, without importing it, and the spec that it was built from."""
 
-from __future__ import annotations
-
 import ast
 import warnings
 from dataclasses import dataclass
@@ -88,7 +86,7 @@ def _constant(tree: ast.Module, name: str) -> str | None:
 def _is_file(path: Path) -> bool:
     try:
         return path.is_file()
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return False
 
 
@@ -120,6 +118,6 @@ def _parsed(path: Path, text: str) -> ast.Module:
         ) from None
     except ValueError as error:
         raise UsageError(f"{path}: invalid Python: {error}") from None
-    except (RecursionError, MemoryError):
+    except RecursionError, MemoryError:
         raise UsageError(f"{path}: invalid Python: it is nested too deeply") from None
     return tree

@@ -1,7 +1,5 @@
 """`accordant.load`: generated modules, from a file or straight from a compiled spec."""
 
-from __future__ import annotations
-
 import tempfile
 from collections.abc import Iterator
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """Which existing files a command may replace when it chooses their names itself."""
 
-from __future__ import annotations
-
 import os
 import re
 from pathlib import Path

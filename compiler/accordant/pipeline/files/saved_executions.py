@@ -1,7 +1,5 @@
 """Executions of the model, written as schedules for the generated code, or as ITF traces."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Callable, Iterable

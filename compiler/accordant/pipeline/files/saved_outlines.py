@@ -1,7 +1,5 @@
 """The unfinished proofs of liveness claims, written to files."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Specs that a command adds to: the file is replaced as a whole, or stays as it is."""
 
-from __future__ import annotations
-
 import codecs
 import io
 from difflib import SequenceMatcher

@@ -1,7 +1,5 @@
 """`verify --counterexamples N`: further executions that break a property, in other ways."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from itertools import islice
 

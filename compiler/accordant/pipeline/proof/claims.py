@@ -10,8 +10,6 @@ The checks have limits on their work (see `deadline`), so their results do not d
 machine's load. Shares of the time limit only end a part that would leave none for the later ones.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterator, Mapping, Sequence, Set
 from dataclasses import replace

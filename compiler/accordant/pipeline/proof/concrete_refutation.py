@@ -7,8 +7,6 @@ network also gets a turn before inference, since hard proofs of safety can use u
 before its own turn comes.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import cached_property
 from typing import Final

@@ -1,7 +1,5 @@
 """A spec with invariants that nobody wrote, and the cache of these."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterable, Iterator, Sequence

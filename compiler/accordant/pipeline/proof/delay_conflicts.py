@@ -6,8 +6,6 @@ looks at. So generated code is run for a while, without any fault, by these dela
 runs out while its assumption is false shows that they contradict it. That none does proves nothing.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 
 from accordant_runtime.membership import ClusterError, make_cluster
@@ -64,7 +62,7 @@ def _broken(one: Compiled, timed: dict[str, Action]) -> set[tuple[str, int]]:
                 workload=requests,
             )
             found += monitor.coverage.put_off
-    except (ClusterError, CheckingError):
+    except ClusterError, CheckingError:
         return set()  # no small cluster can be run, and nothing is known
     return {(name, line) for name, line in found if name in timed}
 

@@ -1,7 +1,5 @@
 """What the delays of a spec say against what it assumes, as part of the report on it."""
 
-from __future__ import annotations
-
 import time
 
 from msgspec.structs import replace

@@ -4,8 +4,6 @@ It holds in all sampled states and is false before the step. That is evidence, a
 user adds it to the spec, where it is verified like any other invariant.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from itertools import count

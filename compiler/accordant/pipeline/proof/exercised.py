@@ -9,8 +9,6 @@ Branches get larger instances too, but only a warning if that is in vain. So the
 little work, and only a share of the time, which other claims may need for their verdicts.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from functools import partial

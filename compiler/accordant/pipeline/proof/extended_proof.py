@@ -1,7 +1,5 @@
 """Verifying a spec with declarations that nobody wrote: lemmas, or facts about quorums."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
 

@@ -5,8 +5,6 @@ sampled states probably is. Either would send the reader after an invariant that
 one. Nothing here proves anything: one counterexample is replaced by another, or by `unknown`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from contextlib import suppress
 

@@ -1,7 +1,5 @@
 """The options for a spec's proof, and what is added to its report after the last stage."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 from functools import partial

@@ -5,8 +5,6 @@ still follow from the few hypotheses that they needed before, so those are tried
 likely to fail, and a search finds a failing step far sooner than the prover gives up.
 """
 
-from __future__ import annotations
-
 from collections.abc import Container, Mapping, Sequence
 from dataclasses import replace
 from enum import IntEnum, auto

@@ -11,8 +11,6 @@ A spec with payloads is first proved with opaque ones; see `lower.payloads`. If 
 obligations that it leaves open are decided on the spec's own model.
 """
 
-from __future__ import annotations
-
 import time
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence, Set

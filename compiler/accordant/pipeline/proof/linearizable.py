@@ -5,8 +5,6 @@ only that a mark is misplaced, unless its history is not linearizable. So whatev
 prove is model checked, and a spec with misplaced marks gets the verdict of one without any.
 """
 
-from __future__ import annotations
-
 import dataclasses
 import time
 from collections.abc import Callable, Mapping, Sequence

@@ -7,8 +7,6 @@ added, and the proof goes on. The result is no verdict: the longer proof is chec
 Needed by `READS_BACK` in tests/features/liveness_proofs/test_additions.py.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping, Sequence, Set
 from itertools import groupby
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """The verdicts on `possible` and `eventually`: by written or found proofs, or by model checking."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, suppress
 from functools import cached_property, partial

@@ -1,7 +1,5 @@
 """The usual argument about a queue as a proof that `infer` writes. Its text is verified."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """The written proof of an `eventually`: its obligations, and why one of them fails."""
 
-from __future__ import annotations
-
 import dataclasses
 from collections.abc import Callable, Collection, Iterator, Sequence
 from contextlib import suppress

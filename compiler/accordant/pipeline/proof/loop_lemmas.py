@@ -3,8 +3,6 @@
 Needed by tests/inference/derived/test_loops.py.
 """
 
-from __future__ import annotations
-
 from msgspec import structs
 
 from accordant.diagnostics import SpecError

@@ -1,7 +1,5 @@
 """A spec before or after an edit of `coverage`, with the lemmas of its proof."""
 
-from __future__ import annotations
-
 import dataclasses
 from collections.abc import Mapping, Sequence, Set
 from copy import copy

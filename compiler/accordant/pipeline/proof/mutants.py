@@ -15,8 +15,6 @@ All limits count work, and each mutant has solvers of its own. So an outcome dep
 machine's load, nor on the process that gets the mutant.
 """
 
-from __future__ import annotations
-
 import dataclasses
 from collections.abc import Callable, Iterable, Iterator, Sequence, Set
 from contextlib import closing
@@ -269,7 +267,7 @@ class _Mutant:
                 added = replace(added, lemmas=tuple(one for one in added.lemmas if one in timers))
             try:
                 problem = version.liveness_problem(claim, added)
-            except (LookupError, SpecError):  # an added step speaks of an answer that is gone
+            except LookupError, SpecError:  # an added step speaks of an answer that is gone
                 yield EditResult("undecided", claim.name)
                 continue
             steps = {one.name for one in problem.properties[len(model.properties) :]}

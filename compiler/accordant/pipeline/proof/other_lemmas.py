@@ -7,8 +7,6 @@ Nothing here is trusted but the last check. That one proves every obligation of 
 the remaining lemmas, and assumes no others.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection
 from math import inf
 from typing import Final

@@ -6,8 +6,6 @@ raises stops its node. So a claim passes only if the assertions are proved in al
 affect it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Set
 from functools import cached_property
 

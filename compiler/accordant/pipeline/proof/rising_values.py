@@ -7,8 +7,6 @@ one has as few of those as a budget allows, so it is small. It can only refute.
 Needed by benchmarks/broken/latch_contenders_requeue_for_ever.accord.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from accordant.finite.domains.clock_taint import has_ticks

@@ -1,7 +1,5 @@
 """The findings with which the proof of a compiled spec begins."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from accordant.frontend import Compiled

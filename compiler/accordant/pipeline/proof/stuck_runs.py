@@ -3,8 +3,6 @@
 It runs short seeds on small clusters, each with a stable phase that skips idle time.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Mapping
 from contextlib import suppress

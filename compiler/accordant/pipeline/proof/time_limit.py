@@ -1,7 +1,5 @@
 """The report on a verification that the time limit has interrupted."""
 
-from __future__ import annotations
-
 import dataclasses
 import time
 from collections.abc import Iterator, Sequence

@@ -1,7 +1,5 @@
 """The report on a search for invariants that did not complete the proof."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from contextlib import suppress
@@ -174,7 +172,7 @@ def worth_stating(one: Compiled, found: Found, seed: int, progress: Progress) ->
         return found
     try:
         model = extended(one, (*found.invariants, *found.nearly)).model
-    except (SpecError, ValueError):
+    except SpecError, ValueError:
         return replace(found, nearly=())
     progress(0, 1, "testing the lemmas that are nearly inductive")
     names = claim_names(found.nearly)
@@ -226,7 +224,7 @@ def _to_paste(one: Compiled, found: Found) -> tuple[Declaration, ...]:
     needed = _with_auxiliaries(found, found.nearly)
     try:
         extended(one, needed)
-    except (SpecError, ValueError):
+    except SpecError, ValueError:
         return ()
     return tuple(needed)
 

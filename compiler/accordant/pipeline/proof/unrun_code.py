@@ -1,7 +1,5 @@
 """The handlers and branches that a model check has not run, and what is known of them."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence, Set
 from functools import cached_property
 from typing import Final

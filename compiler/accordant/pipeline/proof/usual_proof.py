@@ -5,8 +5,6 @@ The search in `inference/liveness/usual/` only proposes steps. They are proved l
 Needed by `ROWS` in tests/features/liveness_proofs/test_usual_argument.py.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 from functools import cached_property
 from typing import TYPE_CHECKING

@@ -1,7 +1,5 @@
 """The inductive invariant of a spec's proof: its claims, and all lemmas that the proof has."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
 

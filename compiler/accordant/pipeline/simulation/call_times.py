@@ -1,7 +1,5 @@
 """`simulate --call-time`: how long calls to services take in a stable phase."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 

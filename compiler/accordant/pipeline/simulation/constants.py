@@ -1,7 +1,5 @@
 """The constants of a cluster's nodes, read from a file."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """`simulate --play --maelstrom`: unmodified Maelstrom programs, checked through their clients."""
 
-from __future__ import annotations
-
 import json
 import re
 import shlex

@@ -6,8 +6,6 @@ a cluster are explored, in the order of their distance. What is found counts onc
 it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from typing import Final
 

@@ -1,7 +1,5 @@
 """`simulate --play`: model-based testing of the user's own code."""
 
-from __future__ import annotations
-
 import shlex
 import time
 from collections import Counter

@@ -1,7 +1,5 @@
 """Replay of a saved schedule."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from functools import partial
 from pathlib import Path

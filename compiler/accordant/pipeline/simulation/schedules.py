@@ -7,8 +7,6 @@ its variables tells which value of the code an element of the model is. Where th
 and the code's would differ, the nodes are named the other way round.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator, Mapping, Sequence
 from functools import cached_property

@@ -1,7 +1,5 @@
 """`simulate`: a generated module in the deterministic simulator."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Mapping
 from contextlib import ExitStack, suppress

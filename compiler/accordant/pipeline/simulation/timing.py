@@ -1,7 +1,5 @@
 """Whether a module arms its timers as its spec does now. The spec's hash leaves that out."""
 
-from __future__ import annotations
-
 import ast
 from collections import Counter
 from pathlib import Path

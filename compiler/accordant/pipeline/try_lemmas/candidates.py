@@ -1,7 +1,5 @@
 """Candidate lemmas as text, and the spec that has them."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace

@@ -4,8 +4,6 @@ Every verdict is that of `verify` on the spec with the candidates appended, so n
 trusted. In particular, what rests on an unproved candidate is not proved.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from accordant.deadline import Deadline

@@ -1,7 +1,5 @@
 """The earlier versions that `verify` checks a spec against, found without compiling it."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from accordant.options.settings import UpgradeSettings

@@ -1,7 +1,5 @@
 """The module that runs several versions of a spec, for the simulator and trace validation."""
 
-from __future__ import annotations
-
 import atexit
 import json
 import shutil

@@ -1,7 +1,5 @@
 """`verify --from`: prove each version, then each mode of the upgrade."""
 
-from __future__ import annotations
-
 import tempfile
 import time
 from collections.abc import Callable, Iterator

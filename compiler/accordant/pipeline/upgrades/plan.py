@@ -1,7 +1,5 @@
 """Which versions `verify --from` and `build --from` are about, and what is asked of them."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from difflib import get_close_matches
 from itertools import pairwise

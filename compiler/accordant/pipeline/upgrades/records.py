@@ -1,7 +1,5 @@
 """What a module records about earlier versions."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from itertools import pairwise
 from typing import Literal

@@ -1,7 +1,5 @@
 """The check that stands in for the proof of an upgrade: an audit of the stored state."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import dataclass

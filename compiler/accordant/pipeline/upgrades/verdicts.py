@@ -1,7 +1,5 @@
 """The verdicts on the versions and the modes of an upgrade."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass, field, replace
 from typing import Literal, TypeAlias

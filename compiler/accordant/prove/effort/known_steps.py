@@ -5,8 +5,6 @@ or minimization. A stored step is only a guess. It is replayed on the present mo
 the evaluators confirm it with the present hypotheses, just as one from the solver does.
 """
 
-from __future__ import annotations
-
 import pickle
 
 from msgspec import structs

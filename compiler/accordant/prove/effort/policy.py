@@ -5,8 +5,6 @@ leaves work out. So it decides how soon a report comes and how much that leaves 
 whether a proof counts. `quick_round` has the quick form with a budget and a memory.
 """
 
-from __future__ import annotations
-
 from collections.abc import Set
 from enum import Enum, auto
 from math import inf

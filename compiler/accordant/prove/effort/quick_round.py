@@ -14,8 +14,6 @@ and so spends its patience on what an edit has changed and on what was never tri
 are hints: they can leave an obligation undecided, and never decide one. A full run ignores them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Set
 from functools import cached_property
 from math import inf

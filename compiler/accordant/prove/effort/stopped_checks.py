@@ -1,7 +1,5 @@
 """What is said and advised of a check of finite instances that has stopped without a verdict."""
 
-from __future__ import annotations
-
 from typing import Final, TypeVar
 
 from msgspec.structs import replace

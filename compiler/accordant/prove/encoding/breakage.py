@@ -16,8 +16,6 @@ over the formula. If `forall x: F` turns false, then `F` turns false at the coun
 does, so does one of its operands, and never one that reads no updated symbol. Turning true is dual.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Final
 

@@ -14,8 +14,6 @@ value of the formula that it came from, and the laws hold. So if the encoded for
 have no model, no such state satisfies the original ones. A model of them is no counterexample.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import lru_cache

@@ -6,8 +6,6 @@ an element out of range. Cases are spelled out, without `min` and `max`, because
 instantiation only understands comparisons (see `integer_order`).
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from enum import IntEnum

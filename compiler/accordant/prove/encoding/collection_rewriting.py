@@ -11,8 +11,6 @@
 Each rule keeps the value of a term in every structure.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from itertools import count
 

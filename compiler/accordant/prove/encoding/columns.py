@@ -19,8 +19,6 @@ the model is one of the result. A relation with any other update is left as it i
 `_decided` replace an atom by its value only where it has that value.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Sequence
 from functools import cached_property
 from math import prod

@@ -13,8 +13,6 @@ clause. Each step keeps satisfiability, so an `unsat` is one of the original for
 - Sums, comprehensions and maps become uninterpreted, which only loses information.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from functools import lru_cache

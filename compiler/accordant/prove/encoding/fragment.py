@@ -15,8 +15,6 @@ is a cycle by itself; and so are sums, lists, maps and products of variables, si
 knows about them is not complete.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import assert_never

@@ -14,8 +14,6 @@ are true. Formulas are in negation normal form, so making a literal true keeps t
 copy has no model, the question has none. A model of the copy means nothing.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import lru_cache

@@ -27,8 +27,6 @@ digest of its definition. Variables are numbered. So two equal texts are the sam
 model, and a text can be the key of a cached proof.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from hashlib import sha256

@@ -19,8 +19,6 @@ So if the results have no model, the originals have none. A model of them is no 
 Needed by tests/prove/spellings/cas_store.accord.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import lru_cache
 from itertools import permutations

@@ -37,8 +37,6 @@ sort is encoded, on a cycle of the alternation graph or not. So a new invariant 
 encoding of the others, which would empty the cache.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable
 from typing import assert_never
 

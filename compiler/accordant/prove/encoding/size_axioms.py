@@ -10,8 +10,6 @@ nodes. `total Node` is the sum of 1 over the role, so the assumption is a formul
 every execution. The model leaves it out, since its instances already satisfy it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping
 from itertools import islice, product
 

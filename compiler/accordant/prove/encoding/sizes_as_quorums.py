@@ -13,8 +13,6 @@ quorum. That becomes the test for one and a new Boolean parameter of the action.
 value for that parameter, each formula again keeps its value, so the action only gains steps.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Set
 from itertools import product
 from typing import Literal, TypeAlias

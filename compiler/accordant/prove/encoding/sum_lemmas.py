@@ -24,8 +24,6 @@ Combinations are tried in three `Depth`s, since each costs a constant that hypot
 instantiated with.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from enum import IntEnum
 from functools import lru_cache, reduce

@@ -10,8 +10,6 @@ formulas have no model, no such state satisfies the original ones. The converse 
 knows of the functions only what `sum_lemmas` tells it, and its models are no counterexamples.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from functools import lru_cache
 from itertools import count

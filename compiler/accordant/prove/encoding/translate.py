@@ -6,8 +6,6 @@ the same translation wherever it occurs; a task and the hypotheses use different
 `obligations`). Sums must be abstracted first: see `sums`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, assert_never
 

@@ -21,8 +21,6 @@ There are two forms, and each proves obligations that the other does not:
 Needed by tests/survey/tendermint.accord.
 """
 
-from __future__ import annotations
-
 import itertools
 import math
 from collections.abc import Iterator, Mapping, Sequence

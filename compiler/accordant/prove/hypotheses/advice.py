@@ -6,8 +6,6 @@ spec. `inference.advisor` recovers them from unsat cores in a small instance.
 Needed by tests/inference/logs/terms.accord with its inferred invariants.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from typing import TYPE_CHECKING, TypeAlias

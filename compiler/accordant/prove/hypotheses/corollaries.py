@@ -11,8 +11,6 @@ is derived later than its conclusion, if at all.
 Needed by tests/prove/integers/counter.accord.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence, Set
 from dataclasses import replace
 from typing import TYPE_CHECKING

@@ -11,8 +11,6 @@ the idea of SInE (Hoder and Voronkov, Sine Qua Non for Large Theory Reasoning, 2
 Needed by `MANY_SUMS` in tests/prove/test_parts.py.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from typing import Final

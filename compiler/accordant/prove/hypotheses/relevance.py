@@ -16,8 +16,6 @@ counterexample with the relevant hypotheses satisfies all, once the other variab
 Needed by benchmarks/ablation/drive.accord, in a quick round.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Set
 from typing import NamedTuple
 

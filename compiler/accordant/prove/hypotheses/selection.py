@@ -1,7 +1,5 @@
 """Premise selection: the hypotheses for each attempt. A proof from some is a proof from all."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from itertools import chain, combinations, islice
 from typing import Final, Literal, TypeAlias, assert_never

@@ -6,8 +6,6 @@ to imply the assumption. An axiom, named after the line, says that the switch is
 axioms the guards are unchanged, and an assumption whose axiom is in no core was not needed.
 """
 
-from __future__ import annotations
-
 from collections.abc import Container, Sequence, Set
 
 from msgspec import structs

@@ -10,8 +10,6 @@ the result has no model, the original has none. A model of the result is no coun
 Needed by benchmarks/papers/stoppable_paxos.accord.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import replace
 from functools import lru_cache

@@ -1,7 +1,5 @@
 """The result of inference as source text: named declarations to append to a spec."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 

@@ -10,8 +10,6 @@ proves all candidates of an upgrade, `on_demand` the derived lemmas that cores a
 `inference.selection` the inferred ones. The verdict on an upgrade rests on this file.
 """
 
-from __future__ import annotations
-
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from typing import Generic, TypeVar

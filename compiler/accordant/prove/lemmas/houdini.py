@@ -4,8 +4,6 @@ All open obligations go to `solve` together, so that workers can share them. See
 loop. At its end every remaining obligation has a proof from remaining properties alone.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence, Set
 from dataclasses import dataclass, replace
 

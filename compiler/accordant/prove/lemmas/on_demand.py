@@ -19,8 +19,6 @@ The result is no verdict. The proofs go into the cache, where the verification o
 needed candidates finds them.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence, Set
 from enum import IntEnum

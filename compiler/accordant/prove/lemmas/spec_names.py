@@ -1,7 +1,5 @@
 """The names that a spec declares, which inferred declarations and their variables must avoid."""
 
-from __future__ import annotations
-
 import re
 
 from accordant.model.system import Model

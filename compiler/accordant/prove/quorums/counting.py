@@ -27,8 +27,6 @@ The reduction is from Viktor Kuncak, Huu Hai Nguyen and Martin Rinard, Deciding 
 Presburger Arithmetic, 2006.
 """
 
-from __future__ import annotations
-
 import itertools
 import operator
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence

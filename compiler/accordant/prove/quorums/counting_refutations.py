@@ -1,7 +1,5 @@
 """Refutations of quorum facts: their sizes, their check on actual sets, and their text."""
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass

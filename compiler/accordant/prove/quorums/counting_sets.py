@@ -5,8 +5,6 @@ constant may be anything, so it becomes a universally quantified variable. `coun
 one kind of set to deal with, besides the quorums of all nodes.
 """
 
-from __future__ import annotations
-
 from accordant.model.formulas.forms import quantified, rebuild
 from accordant.model.layout import Leaf
 from accordant.model.sorts import RoleSort, SetSort

@@ -11,8 +11,6 @@ those, the claim is that sufficiently many of them are a quorum.
 `counting` decides each claim for all numbers of nodes at once.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from itertools import combinations, islice, product
 from typing import Literal

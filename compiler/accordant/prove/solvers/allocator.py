@@ -5,8 +5,6 @@ the C library may return them to the system, and fault in 4,000 pages again for 
 That took 13 ms per attempt instead of 1, in one process out of four.
 """
 
-from __future__ import annotations
-
 import ctypes
 from contextlib import suppress
 from functools import cache

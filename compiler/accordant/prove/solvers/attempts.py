@@ -22,8 +22,6 @@ effort beyond "normal", so there such a proof would be lost. `python -m benchmar
 measures this, and `python -m benchmarks.prover --attempts` counts what each row proves.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from functools import partial
 from typing import Final, Literal, NamedTuple, TypeAlias

@@ -8,8 +8,6 @@ and Other Enhancements for Bottom-Up Model Generation Methods, 2006).
 Why it is sound: these are solver assumptions, and `unsat` counts only if its core has none of them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import z3

@@ -12,8 +12,6 @@ as true, and triggers only leave instances out, so neither matters to soundness.
 Needed by specs/viewstamped_replication.accord.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass

@@ -4,8 +4,6 @@ Ordered values are integers. A sum, an operation on lists or maps, and a quantif
 are uninterpreted, except for a *presence*, which says that an option has some content.
 """
 
-from __future__ import annotations
-
 import operator
 from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
 from contextlib import contextmanager

@@ -7,8 +7,6 @@ is proved differently for what was proved before it. That costs little, since fo
 translated once, and copied from context to context by the solver itself.
 """
 
-from __future__ import annotations
-
 import itertools
 import time
 from collections import Counter

@@ -4,8 +4,6 @@ Its elements are the values of ground terms. A relation has only the rows that t
 Where the solver leaves a function open, it has its least value, as in an initial state.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping, Set
 from fractions import Fraction
 from functools import cached_property

@@ -13,8 +13,6 @@ Without a proof, the last model shows what is missing.
 Needed by benchmarks/papers/vertical_paxos.accord.
 """
 
-from __future__ import annotations
-
 import re
 import time
 from collections import Counter

@@ -11,8 +11,6 @@ Z3 is loaded only for a proof that is not in the cache.
 Needed by benchmarks/rounds/certificates.accord, in a quick round.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence, Set
 from dataclasses import dataclass, replace
 from functools import cached_property

@@ -9,8 +9,6 @@ Whether a proof is found may depend on the queries before it. The same run still
 answers, and a failure here only passes an obligation on to the other engines.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from typing import Any, Final, Literal, NamedTuple

@@ -8,8 +8,6 @@ all. Hints are not trusted: a proof from fewer hypotheses is a proof, and a fail
 for nothing. In the same way, a large theory is first cut down to the task's `parts`.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace

@@ -11,8 +11,6 @@ is encoded as the reals: instances mention finitely many values, which embed the
 So the solver knows the order's axioms without being given them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import lru_cache

@@ -4,8 +4,6 @@ Inference makes thousands of attempts with hypotheses of its own choice, and man
 returns an unsat core, as the digests of hypotheses, or None. All may raise `OutOfTime`.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterable, Iterator
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """The worker side of parallel proving, in a local process or on another machine."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable
 from dataclasses import dataclass, replace

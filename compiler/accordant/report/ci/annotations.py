@@ -1,7 +1,5 @@
 """Outcomes as the commands by which a job of GitHub's annotates the lines of a pull request."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterable
 from pathlib import Path

@@ -1,7 +1,5 @@
 """What the verdicts on a file assume, as outcomes."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 
 from accordant.report.ci.outcome import Outcome

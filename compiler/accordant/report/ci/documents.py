@@ -1,7 +1,5 @@
 """Outcomes as a JUnit or SARIF document."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The results of the proof checker and of the interpreter as outcomes."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from accordant.document.proofs import Checker, Checks, ProofCheck

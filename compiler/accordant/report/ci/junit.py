@@ -1,7 +1,5 @@
 """Outcomes as JUnit's XML, which CI servers show as tests: a suite a file, a case a claim."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from xml.etree import ElementTree
 

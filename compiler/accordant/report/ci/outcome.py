@@ -4,8 +4,6 @@ Every format is written from these alone, so all say the same. Text is for peopl
 anything that a spec can, and each format sees to it that it stays text.
 """
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass
 from typing import Literal, TypeAlias

@@ -1,7 +1,5 @@
 """The documents of `explore`, `simulate` and `check-trace` as outcomes."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import replace
 from typing import Final

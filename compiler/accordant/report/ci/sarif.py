@@ -4,8 +4,6 @@ Code scanning services read it. A claim that is so is no result there: some of t
 an alert. An execution is a code flow, whose steps are places in the spec.
 """
 
-from __future__ import annotations
-
 import json
 import os
 from collections.abc import Iterable, Mapping, Sequence

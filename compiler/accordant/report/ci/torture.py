@@ -1,7 +1,5 @@
 """The document of `torture` as outcomes."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from accordant.document.runs import Torture

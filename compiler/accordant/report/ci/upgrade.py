@@ -1,7 +1,5 @@
 """The verdicts on an upgrade as outcomes. Only the mode that decides the exit code can fail."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from accordant.document.common import Located, Place

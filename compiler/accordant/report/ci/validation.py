@@ -1,7 +1,5 @@
 """The documents of `validate` and `build` as outcomes."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from accordant.document.common import Place

@@ -3,8 +3,6 @@
 An outcome fails exactly where the command's exit code is not 0.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import replace
 from typing import Final

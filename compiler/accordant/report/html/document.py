@@ -4,8 +4,6 @@ Nothing here knows HTML, or what command the results are of. `types.js` has the 
 script; a test compares the two.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Final, Literal, TypeAlias

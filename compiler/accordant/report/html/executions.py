@@ -4,8 +4,6 @@ There a state is what has changed, and what was sent is a text. Here each change
 before, and each message the step in which it was sent.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace

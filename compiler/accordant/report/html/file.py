@@ -5,8 +5,6 @@ is not writable is reported at once, and whatever ends a run leaves a page that 
 than is known. What is found on the way is added now and then.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager

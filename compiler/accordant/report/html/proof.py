@@ -1,7 +1,5 @@
 """The dependency graph of a proof and the next step after a failed one."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping
 from typing import Final
 

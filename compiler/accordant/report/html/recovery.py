@@ -1,7 +1,5 @@
 """Plots of how long simulated runs took to recover, as SVG."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from typing import Final
 

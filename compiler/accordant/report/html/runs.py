@@ -1,7 +1,5 @@
 """The documents of `explore`, `simulate` and `check-trace` as parts of a page."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from typing import Final
 

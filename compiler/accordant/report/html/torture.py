@@ -1,7 +1,5 @@
 """The document of `torture` as a part of a page."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The verdicts on an upgrade, added to the part of a page on the new version."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import replace
 

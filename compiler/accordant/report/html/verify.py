@@ -1,7 +1,5 @@
 """The document of `verify` as a part of a page."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace

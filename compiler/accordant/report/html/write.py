@@ -5,8 +5,6 @@ So it is never markup. A policy in the page's head allows this one script, known
 no connection at all.
 """
 
-from __future__ import annotations
-
 import base64
 import hashlib
 import json

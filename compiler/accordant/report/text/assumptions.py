@@ -1,7 +1,5 @@
 """What a verdict assumes, as text."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator, Sequence
 from textwrap import wrap

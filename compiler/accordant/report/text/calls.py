@@ -1,7 +1,5 @@
 """Calls to services, in words and as arrows."""
 
-from __future__ import annotations
-
 from typing import Literal
 
 from accordant.document.common import Call

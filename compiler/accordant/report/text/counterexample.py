@@ -1,7 +1,5 @@
 """A counterexample on one screen: its steps with their source lines, then the violated claim."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator
 from typing import Final

@@ -1,7 +1,5 @@
 """A failed proof in short: what is proved, what was checked, what is open, and what next."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """The results of the proof checker and of the interpreter as text."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Sequence
 from typing import Final

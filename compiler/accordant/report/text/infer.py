@@ -1,7 +1,5 @@
 """The report of `infer` as text, which can be pasted into the spec."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from itertools import groupby
 

@@ -1,7 +1,5 @@
 """Phrases that several formats share: on finite instances, executions and histories."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Fitting text into a width. A line is only ever broken or cut between words."""
 
-from __future__ import annotations
-
 import re
 from textwrap import wrap
 from typing import Final

@@ -1,7 +1,5 @@
 """An undecided liveness claim as text: where progress is not shown, and what to try."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Final
 

@@ -1,7 +1,5 @@
 """The report of `check-trace` on another program's log, as text."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping
 
 from accordant.document.runs import LogCheck

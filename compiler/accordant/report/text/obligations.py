@@ -1,7 +1,5 @@
 """Proof obligations in words: failed ones, undecided ones, and where their time went."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Collection, Iterator, Mapping
 

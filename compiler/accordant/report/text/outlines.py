@@ -1,7 +1,5 @@
 """An outline makes a claim at its line, and one about its waiting task. Summaries join the two."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 from typing import Final

@@ -8,8 +8,6 @@ caller that gives up on a call in another step. Where the nodes do not fit side 
 columns stand closer, and texts go over several lines.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from textwrap import wrap

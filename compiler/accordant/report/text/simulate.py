@@ -1,7 +1,5 @@
 """The reports of `simulate` as text: on seeds, on a replay, and on a model-based test."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator, Mapping
 from typing import Final

@@ -1,7 +1,5 @@
 """The report of `torture` as text, up to the check of its traces."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from accordant.document.runs import Torture

@@ -1,7 +1,5 @@
 """The report of `check-trace`, as text."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 

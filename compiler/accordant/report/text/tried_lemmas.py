@@ -1,7 +1,5 @@
 """The text of `try-lemmas`."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 
 from accordant.document.lemmas import LemmaTrial, Tried

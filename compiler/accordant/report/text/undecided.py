@@ -1,7 +1,5 @@
 """The obligations that are neither proved nor known to fail, in one sentence."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from accordant.document.proofs import SOLVER_CAUSES, Undecided

@@ -1,7 +1,5 @@
 """The report of `verify --from` as text."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Translation validation as text: the reports of `validate` and `build`, and a module's header."""
 
-from __future__ import annotations
-
 import re
 import textwrap
 from collections.abc import Iterator, Sequence

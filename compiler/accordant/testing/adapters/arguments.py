@@ -4,8 +4,6 @@ A plan has *placeholders* for opaque values, and for numbers that serve as keys.
 replaces them with values of its own, so it begins on rows that are still in their initial state.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Hashable, Iterable, Mapping, Sequence
 from itertools import count
 from random import Random

@@ -1,7 +1,5 @@
 """The program of a process of callers. It runs the methods of `LocalCallers` for processes.py."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import signal

@@ -1,7 +1,5 @@
 """The callers in one process: each has a connection to the place, such as its own adapter."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import Counter
 from typing import NamedTuple, Protocol

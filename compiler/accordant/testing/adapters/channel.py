@@ -1,7 +1,5 @@
 """Pickled messages between the check and a process of callers, on a socket that only they have."""
 
-from __future__ import annotations
-
 import asyncio
 import io
 import pickle
@@ -33,7 +31,7 @@ class Channel:
         try:
             [length] = _LENGTH.unpack(await self._reader.readexactly(_LENGTH.size))
             data = await self._reader.readexactly(length)
-        except (asyncio.IncompleteReadError, OSError):
+        except asyncio.IncompleteReadError, OSError:
             return None
         unpickler = _Unpickler(io.BytesIO(data))
         unpickler.channel = self

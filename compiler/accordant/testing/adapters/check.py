@@ -1,7 +1,5 @@
 """One check of a place: where its callers run, what the relay stands before, and the rounds."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 import os
@@ -171,7 +169,7 @@ class Check:
                 return plainer
             run.has_opened = True
             await self._rounds(run)
-        except (ServiceError, Unknown):
+        except ServiceError, Unknown:
             if run.has_opened or (plainer := self._plainer(run, relay)) is None:
                 raise
             return plainer

@@ -6,8 +6,6 @@ do earlier ones. Anything else about times is forgotten. That only allows more h
 cannot cause a false violation.
 """
 
-from __future__ import annotations
-
 import operator
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Sequence

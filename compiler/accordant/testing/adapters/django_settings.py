@@ -3,8 +3,6 @@
 A test runner renames them in memory, so the settings file alone would lead to the real ones.
 """
 
-from __future__ import annotations
-
 import os
 import pickle
 import sys
@@ -51,7 +49,7 @@ def django_settings() -> DjangoSettings | None:
         return DjangoSettings(
             getattr(_settings(), "SETTINGS_MODULE", None), pickle.dumps(databases)
         )
-    except (pickle.PicklingError, TypeError, AttributeError):
+    except pickle.PicklingError, TypeError, AttributeError:
         raise Unportable from None
 
 

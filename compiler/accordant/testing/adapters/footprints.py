@@ -4,8 +4,6 @@ The generated code runs on stand-ins for its maps and sets, like those of a data
 (services/lazy_variables.py). A row with fewer keys than its variable has stands for a scan.
 """
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Iterable, Iterator, MutableMapping, MutableSet, Set
 from contextlib import suppress
 from dataclasses import dataclass, field

@@ -8,8 +8,6 @@ which the previous order ended; if that fails, with more and more segments befor
 is found is valid, and a violation is reported only after a search from the very start.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial

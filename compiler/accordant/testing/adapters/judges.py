@@ -4,8 +4,6 @@ There are hundreds of trials, and many calls without an answer, which one search
 So each judge searches only a part of the history at a time, and says why that is enough.
 """
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field, replace

@@ -5,8 +5,6 @@ those, two calls form a race if one writes a row that the other touches. Of the 
 alike, one is kept. The plan follows from the seed alone, so a schedule can be run again.
 """
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace

@@ -1,7 +1,5 @@
 """Callers in a newly started interpreter, which shares nothing with the others."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import signal

@@ -5,8 +5,6 @@ TLS still verifies the system's own name. Most clients use Python's sockets. psy
 connect in C, and are given the relay's address as options.
 """
 
-from __future__ import annotations
-
 import os
 import socket
 from collections.abc import Callable, Iterator, Mapping

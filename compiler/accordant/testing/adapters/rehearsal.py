@@ -1,7 +1,5 @@
 """Running calls on the declaration, to see what they would do. Nothing here decides a verdict."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from itertools import count
 from random import Random

@@ -7,8 +7,6 @@ and a handshake has several. Whatever the relay does, a network could do too.
 It runs in threads, since an adapter in this process may block the event loop when it connects.
 """
 
-from __future__ import annotations
-
 import selectors
 import socket
 import threading

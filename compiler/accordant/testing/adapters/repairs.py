@@ -4,8 +4,6 @@ A plan begins in the initial state. But a version has grown since, or a lock is 
 planned calls may then do nothing.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 from typing import Final

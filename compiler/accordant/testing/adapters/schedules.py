@@ -5,8 +5,6 @@ A schedule's name has its kind, the number of its case, and the point at which t
 number depends on the adapter and on the connections that it has open.
 """
 
-from __future__ import annotations
-
 import asyncio
 import re
 from collections import Counter

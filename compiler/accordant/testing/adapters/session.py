@@ -1,7 +1,5 @@
 """Making calls and looking at the place, with a record of both for the judge."""
 
-from __future__ import annotations
-
 import time
 from collections import Counter, defaultdict, deque
 from collections.abc import Mapping

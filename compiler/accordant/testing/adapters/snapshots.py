@@ -1,7 +1,5 @@
 """Comparing the rows that were read from a place with a state of the declaration."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any

@@ -1,7 +1,5 @@
 """The test systems that the user has named, before which the relay stands."""
 
-from __future__ import annotations
-
 import os
 import socket
 from collections.abc import Iterable
@@ -38,7 +36,7 @@ class Address(NamedTuple):
         """Return this address, and those to which its name resolves."""
         try:
             found = socket.getaddrinfo(*self, type=socket.SOCK_STREAM)
-        except (OSError, UnicodeError):
+        except OSError, UnicodeError:
             return {self}
         return {self, *(Address(str(address[0]), self.port) for *_, address in found)}
 

@@ -1,7 +1,5 @@
 """The record of what the check has done and seen."""
 
-from __future__ import annotations
-
 from collections import Counter
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple

@@ -7,8 +7,6 @@ In a *detour*, the other caller makes two calls. The first takes a row out of it
 way for the second, which takes the row again.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
 from enum import Enum
 from itertools import combinations, count

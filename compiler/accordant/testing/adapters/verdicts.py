@@ -1,7 +1,5 @@
 """Whether a check has earned its verdict."""
 
-from __future__ import annotations
-
 from itertools import pairwise
 
 from accordant_runtime.history.operation import Operation

@@ -1,7 +1,5 @@
 """Follows an `eventually` claim along a run."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable
 from dataclasses import replace

@@ -5,8 +5,6 @@ timers have fired in vain. That makes timers late, and few rounds are little evi
 therefore has the solver confirm each proposal, in the model.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Hashable, Iterator, Mapping
 from dataclasses import replace
 from random import Random

@@ -7,8 +7,6 @@ of number has a ceiling above all that it could be compared with, and those beyo
 So are the values that `fresh` makes in the phase.
 """
 
-from __future__ import annotations
-
 from collections.abc import Container, Hashable, Iterator, Mapping
 from functools import lru_cache
 from itertools import repeat

@@ -3,8 +3,6 @@
 docs/reference/tools/testing.md, "Liveness", defines the evidence for each.
 """
 
-from __future__ import annotations
-
 from collections.abc import Generator, Hashable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from itertools import product

@@ -1,7 +1,5 @@
 """Continues a seed's run with a stable phase, and counts what came of many such runs."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from random import Random

@@ -5,8 +5,6 @@ keep failing, which uses up attempts. They mostly do so just after a service has
 which leaves work half done.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator
 from random import Random

@@ -1,7 +1,5 @@
 """A stuck run: its shortest schedule, and one sentence on why nothing moves."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import replace

@@ -8,8 +8,6 @@ commute after each subset of the others, by induction on the length of an order.
 always counts, and its absence only where `clash` finds nothing.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from itertools import combinations

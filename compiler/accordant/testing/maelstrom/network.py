@@ -4,8 +4,6 @@ As in Maelstrom, messages are delayed, reordered, and lost in partitions, but ne
 clients and services can reach every node.
 """
 
-from __future__ import annotations
-
 import json
 import time
 from collections.abc import Callable, Mapping

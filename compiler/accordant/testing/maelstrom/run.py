@@ -3,8 +3,6 @@
 The clients are a generator that yields whenever it waits, so one thread can drive several runs.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass

@@ -3,8 +3,6 @@
 All are linearizable here, which is one of the behaviours that the weaker ones may have.
 """
 
-from __future__ import annotations
-
 import json
 from itertools import count
 from typing import Final

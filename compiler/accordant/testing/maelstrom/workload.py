@@ -1,7 +1,5 @@
 """The requests of a spec as Maelstrom's clients write them, and the replies as its outputs."""
 
-from __future__ import annotations
-
 import json
 import math
 import re

@@ -3,8 +3,6 @@
 The targets are each handler, each `when` and `require` being false, and both outcomes of each `if`.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Collection, Hashable, Iterator, Mapping
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Runs schedules and seeds with played nodes, and shrinks the first failure."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from random import Random

@@ -1,7 +1,5 @@
 """Who plays which node, and the module in which these nodes forward their steps."""
 
-from __future__ import annotations
-
 import os
 import re
 import shlex

@@ -9,8 +9,6 @@ Every tolerated difference is a behaviour that the model has anyway, so its safe
   it. Or a timer is not set: it never fires.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """The interface between the harness and one incarnation of a played node."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Final, Literal, Protocol, TypeAlias
 

@@ -10,7 +10,6 @@ before that, and the monitor fails at the deviation, so the rest of the executio
 Mutants only choose schedules. They take no part in a verdict.
 """
 
-from __future__ import annotations
 import __future__
 
 import ast

@@ -4,8 +4,6 @@ They are no fields of the spec's messages, so schedules do not hold them. A deli
 one of the sends of its message, chosen by the earlier steps alone, so that it replays.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable
 from typing import Final, TypeAlias

@@ -5,8 +5,6 @@ shrinking give it a history that it has had before. The node really runs only fr
 that is new, after catching up. The shrunk schedule is confirmed without this memory.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from typing import TypeAlias
 

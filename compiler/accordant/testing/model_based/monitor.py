@@ -8,8 +8,6 @@ searched, now with all values that have been seen since. A mismatch is reported 
 is exhausted.
 """
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Hashable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace

@@ -3,8 +3,6 @@
 docs/reference/tools/file-formats.md describes the protocol.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """A Python object that plays a node, in the process of the simulator."""
 
-from __future__ import annotations
-
 import importlib
 import importlib.util
 import inspect
@@ -93,7 +91,7 @@ def factory_of(make: Callable[[Context], Any]) -> Factory:
     """Return the factory of a callable, named as `--play` would name it."""
     try:
         return Factory(make, f"{os.path.relpath(inspect.getfile(make))}:{make.__qualname__}")
-    except (TypeError, AttributeError, OSError):  # it has no file or no name
+    except TypeError, AttributeError, OSError:  # it has no file or no name
         return Factory(make, "FILE.py:CLASS")
 
 

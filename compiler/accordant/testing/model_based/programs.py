@@ -5,8 +5,6 @@ each line that it writes, the harness sends `sync`. The step is over when the la
 acknowledged.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import selectors
@@ -214,7 +212,7 @@ class Process:
 def _parsed(line: bytes, typed: bool) -> Json:
     try:
         envelope = json.loads(line)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         raise Misbehaved(
             "garbage",
             f"printed {_quoted(line)}, which is not JSON; log to standard error instead",

@@ -4,8 +4,6 @@ A timer that runs in the model is *needed* while its timeout would do something.
 any other: the model allows that timer to fire at once, to no effect.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Hashable, Iterable, Iterator, Mapping
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Events in formulas: `sent M(…)`, `requested R(…)`, `output O(…)`, and pending copies."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from accordant.diagnostics import Code, Label, Span

@@ -10,8 +10,6 @@ may depend on a quantified variable. But a comparison does not need the value:
 `min` is the mirror image. A default adds a case for the empty set.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Final, Literal, TypeAlias
 

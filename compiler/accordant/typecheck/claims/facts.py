@@ -5,8 +5,6 @@ both, `in`, equality, and connectives. Or it is `Q survives e`. A fact that quan
 over quorums of a set, can also combine and compare sets and their sizes.
 """
 
-from __future__ import annotations
-
 from accordant.diagnostics import Code, Span
 from accordant.syntax import tree
 from accordant.typecheck.environment import thresholds

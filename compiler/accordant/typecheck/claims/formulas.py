@@ -1,7 +1,5 @@
 """What only formulas say: quantifiers, comprehensions, definitions."""
 
-from __future__ import annotations
-
 from typing import Literal, cast
 
 from accordant.diagnostics import Code, Label

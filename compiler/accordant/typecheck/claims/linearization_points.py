@@ -1,7 +1,5 @@
 """Linearization points, and formulas about operations and the state of an object."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from accordant.diagnostics import Code, Label

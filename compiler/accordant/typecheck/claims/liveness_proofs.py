@@ -1,7 +1,5 @@
 """The steps of a liveness proof. `model/liveness_rule.py` says what they mean."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
 

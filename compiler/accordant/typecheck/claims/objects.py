@@ -4,8 +4,6 @@ An object is checked like a single role. It must be a function from its state an
 new state and one output, so most of what a role can do is an error in it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Final, cast
 

@@ -7,8 +7,6 @@ A line about a call gives a step for each `await` of its operation. Steps with t
 thus alternatives, of which an execution takes one.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 from typing import Literal, cast

@@ -10,8 +10,6 @@ the goal `Q` may not assume that `n.leader` has a value.
 `lower/claims/temporal.py` adds the ghosts that remember the past.
 """
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from accordant.diagnostics import Code, Diagnostics, Span

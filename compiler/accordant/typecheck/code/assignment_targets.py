@@ -1,7 +1,5 @@
 """Places: what an assignment may assign to."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from accordant.diagnostics import Code, Label

@@ -13,8 +13,6 @@ Lowering and code generation therefore need no rules for nested targets. `votes 
 variable stays an addition, so that a node need only store the new element.
 """
 
-from __future__ import annotations
-
 from accordant.diagnostics import Code
 from accordant.syntax import tree
 from accordant.typecheck.code import clears

@@ -4,8 +4,6 @@ Generated code goes through the entries that are there, so the condition decides
 time, and says something of it.
 """
 
-from __future__ import annotations
-
 from accordant.diagnostics import Code, Label
 from accordant.syntax import tree
 from accordant.typecheck.code.assignment_targets import Place, place_of

@@ -1,7 +1,5 @@
 """Handlers: events and what they bind, guards, bodies, and the handlers' own names."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator
 from dataclasses import dataclass, field

@@ -5,8 +5,6 @@ statements after it in the same block use that name for `m[k]`, until the loop a
 A read that remains is checked by `loops`, as is the assignment.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from typing import Any
 

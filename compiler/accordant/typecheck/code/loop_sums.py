@@ -5,8 +5,6 @@ l.k = k)`. This is sound if the loop neither reads the variable otherwise nor as
 commute. The integer can also be a field of a record, whose other fields the loop may read.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterator, Mapping
 from typing import TypeAlias
 

@@ -7,8 +7,6 @@ without conflict: all of them add to a set, or all remove from it. Integers that
 to and subtracted from leave the loop as sums (`loop_sums`).
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from itertools import combinations, product

@@ -4,8 +4,6 @@ At its line it is an assertion. `tasks/outlines.py` makes its claim about later 
 change the code of its handler, so whatever shapes that code looks at it `without_outlines`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from msgspec.structs import replace

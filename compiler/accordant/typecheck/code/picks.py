@@ -4,8 +4,6 @@ Generated code must be able to find the value. In a set it looks; of an ordered 
 the least value above the bounds, which is why the condition has a fixed shape there.
 """
 
-from __future__ import annotations
-
 from accordant.diagnostics import Code, Span
 from accordant.syntax import tree
 from accordant.typecheck.claims import formulas

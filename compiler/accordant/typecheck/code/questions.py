@@ -5,8 +5,6 @@ own. Two questions have the same key only if their arguments are the same expres
 and of the state, which no handler changes before it has accepted the event.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable, Iterator
 from functools import cache

@@ -3,8 +3,6 @@
 Each is checked once, when it is first needed. None may be recursive, since the model inlines them.
 """
 
-from __future__ import annotations
-
 from accordant.diagnostics import Code, Diagnostic, Label, Span
 from accordant.syntax import tree
 from accordant.typecheck.code.loops import resolve_loops

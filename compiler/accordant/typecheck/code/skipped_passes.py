@@ -11,8 +11,6 @@ taken: here `order in done`. Names that the pass binds with `let` are replaced b
 the condition can be stated for any element. `tasks/iteration.py` builds the loop from the result.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Statements: one function a kind, from the syntax tree to the checked one."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 from dataclasses import dataclass, replace

@@ -6,8 +6,6 @@ speaks of it would be proved of the faulty nodes that happen to run the code, an
 were true of all.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 
 from accordant.diagnostics import Code, Label

@@ -5,8 +5,6 @@ one of its handlers has a statement that does. The receivers need types, so they
 in a `Traffic` while handlers are checked.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 from typing import assert_never

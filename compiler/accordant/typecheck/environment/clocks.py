@@ -1,7 +1,5 @@
 """Time: the declaration `clocks drift …`, `now` and `deadline(…)`."""
 
-from __future__ import annotations
-
 from fractions import Fraction
 from typing import Final
 

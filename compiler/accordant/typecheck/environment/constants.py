@@ -5,8 +5,6 @@ out whether a cluster meets it, so it goes through nodes, members of enums and s
 and never through all values of a type.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from accordant.diagnostics import Code, Span

@@ -18,8 +18,6 @@ commute, and each is atomic, so they have an order. The clock is all that they c
 since the model has one for each service. `clocks.now` therefore refuses to read it.
 """
 
-from __future__ import annotations
-
 from accordant.diagnostics import Code, Label, Span
 from accordant.syntax import tree
 from accordant.typecheck.context import Context

@@ -1,7 +1,5 @@
 """Links: `network` and its words after a message, and formulas about pending messages."""
 
-from __future__ import annotations
-
 from typing import Final, cast
 
 from msgspec.structs import replace

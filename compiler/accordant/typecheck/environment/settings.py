@@ -9,8 +9,6 @@ While a handler is checked, a setting is a `Read` of a stand-in variable, which 
 variable can. `with_questions` replaces these reads once tasks have been cut into steps.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any
 

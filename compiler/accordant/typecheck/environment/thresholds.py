@@ -4,8 +4,6 @@ A threshold is decided for every number of nodes by linear integer arithmetic, s
 `*` is a literal and `//` divides by a positive one.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Literal, assert_never, cast
 

@@ -7,8 +7,6 @@ no lease ever expires. So this module refuses what could block such an event, fo
 encoding.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Final
 

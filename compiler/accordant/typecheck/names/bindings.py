@@ -8,8 +8,6 @@ wrong once the body has assigned `voted`, so `Scope.settle` turns the aliases in
 statements run.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from itertools import count

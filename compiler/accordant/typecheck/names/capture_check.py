@@ -4,8 +4,6 @@ A variable can be captured only by a binder of the same number inside its own sc
 numbers each binder that is written, and `walk.substituted` renames the copies that it nests.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from accordant.typecheck.tree import checked, walk

@@ -6,8 +6,6 @@ their own (they are named on the command line, and properties in scenarios), mem
 one an enum or union, and variables, timers and states one a role.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field

@@ -4,8 +4,6 @@ These are the names of patterns inside expressions, and those that a `try` offer
 it. A name in scope can take a variable of a task, so an unused one would change `SPEC_SHA256`.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Collection, Iterator
 from typing import TypeAlias

@@ -5,8 +5,6 @@ diagnostics. Only those that the spec uses, directly or not, are taken, so a lib
 else to the model. `syntax/library_services.py` copies the services.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """Which names are written in a part of a spec, whatever they mean there."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from functools import lru_cache
 

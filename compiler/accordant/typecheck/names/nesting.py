@@ -6,8 +6,6 @@ Python's stack runs out, this finds the place, and uses no recursion itself. It 
 whatever they mean in their place, so it can only overestimate.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterator
 from typing import Final, TypeAlias, get_args

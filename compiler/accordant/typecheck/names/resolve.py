@@ -3,8 +3,6 @@
 Types nest freely; `types` lists the limits that are enforced here.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import assert_never
 

@@ -1,7 +1,5 @@
 """Suggestions: which known name was probably meant by one that is not known."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 from difflib import get_close_matches

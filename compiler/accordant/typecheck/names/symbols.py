@@ -4,8 +4,6 @@ It is filled in stages by `protocol`, each of which needs the one before: types,
 and the like, then variables, then definitions.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from itertools import count

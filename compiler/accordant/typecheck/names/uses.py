@@ -7,8 +7,6 @@ checker says which names could stand there; suggestions are made of the same lis
 The checker notes all of this and reads none of it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 from typing import TypeAlias

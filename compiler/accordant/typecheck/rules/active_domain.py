@@ -17,8 +17,6 @@ and dually for `exists`. Lowering applies this, so a type that has become opaque
 come from the strict analysis.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from functools import reduce
 from typing import Any, Literal

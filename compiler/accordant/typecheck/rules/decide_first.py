@@ -10,8 +10,6 @@ Code picks once and does not come back to it, so what is picked must not decide 
 can be met: else the code would ignore steps that the model takes with another value.
 """
 
-from __future__ import annotations
-
 from typing import Final, Literal, assert_never
 
 from accordant.diagnostics import Code, Diagnostics, Label, Span

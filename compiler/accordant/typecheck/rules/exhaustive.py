@@ -4,8 +4,6 @@ A case is a row of patterns. The values that no row matches are found by splitti
 by constructor, and recursing on the fields.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from itertools import islice
 from typing import Final, NamedTuple, assert_never

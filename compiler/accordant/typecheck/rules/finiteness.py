@@ -12,8 +12,6 @@ A constant function has few values in a finite instance, so `f(v) = v` is a guar
 A proof covers every function, so what it takes to be finite is checked by the `strict` analysis.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator
 from itertools import product
 from typing import Final, TypeAlias

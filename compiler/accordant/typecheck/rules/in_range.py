@@ -5,8 +5,6 @@ always be evaluated, since it tests each index before it uses the element. It is
 lowering makes the obligation "index in range" or "non-zero divisor" fail.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from accordant.typecheck.rules import undefined

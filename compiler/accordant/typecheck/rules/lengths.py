@@ -4,8 +4,6 @@ The limits on formulas would refuse most of such code too, but only after it has
 lowered. These need only the text, and so refuse at once.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator
 from typing import Final

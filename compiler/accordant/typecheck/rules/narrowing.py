@@ -8,8 +8,6 @@ It follows the body of a parallel loop once. That is enough, since `loops` refus
 reads what another one writes.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterable, Iterator
 from dataclasses import dataclass
 from dataclasses import replace as changed

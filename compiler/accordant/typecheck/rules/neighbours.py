@@ -6,8 +6,6 @@ with which a solver can build new values without end. So elsewhere, and under qu
 condition of a `clear`, where the value depends on a bound name, it is one side of a comparison.
 """
 
-from __future__ import annotations
-
 from accordant.diagnostics import Code, Diagnostics
 from accordant.typecheck.tree import checked, walk
 

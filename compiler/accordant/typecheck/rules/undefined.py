@@ -6,8 +6,6 @@ that to each node of the checked tree. An expansion may drop an operand or put i
 so it goes through `strict`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from accordant.typecheck.tree import checked, walk

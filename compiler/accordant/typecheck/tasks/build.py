@@ -1,7 +1,5 @@
 """Small pieces of checked code, from which the handlers of tasks and services are built."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Sequence
 
 from msgspec.structs import replace

@@ -1,7 +1,5 @@
 """The checked statements that plain handlers lack. Their expressions are all in `arguments`."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import dataclass
 

@@ -3,8 +3,6 @@
 The first pass over a spec meets some formulas before their tasks, and leaves them to the second.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from accordant.diagnostics import Code, Span

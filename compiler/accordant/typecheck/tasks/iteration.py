@@ -4,8 +4,6 @@ A `Let` of a binding that is in scope gives it its next value. A step first runs
 skip their element, as one parallel loop: all those of a set, and the leading ones of a list.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 
 from accordant.diagnostics import Span

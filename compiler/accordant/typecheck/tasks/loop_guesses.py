@@ -10,8 +10,6 @@ says where these have come from. So the guesses are that
 Each is false if the task changes the collection, or if an outline is about one pass alone.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from itertools import count, product
 from typing import Any

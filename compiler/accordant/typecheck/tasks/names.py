@@ -1,7 +1,5 @@
 """The names that formulas have for tasks and calls."""
 
-from __future__ import annotations
-
 from collections.abc import Container
 from itertools import count
 from typing import Final

@@ -9,8 +9,6 @@ A map whose entries start at `some 0` does not store those that were never writt
 also passes a key whose entry has the initial value, and the model must allow it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 
 from accordant.typecheck.tree import checked, terms, types

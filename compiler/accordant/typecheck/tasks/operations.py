@@ -1,7 +1,5 @@
 """The operations of a service by themselves, whether or not a task calls them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from accordant.syntax import tree

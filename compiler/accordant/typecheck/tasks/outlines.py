@@ -12,8 +12,6 @@ No earlier outline covers the awaits that follow `end invariant` in its block. T
 claims: a proof assumes of a waiting task exactly the invariant that it also shows.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from typing import TypeAlias
 

@@ -4,8 +4,6 @@ A variable whose type has a default keeps no mark of that. With this formula it 
 option all the same, so a claim that says `some x` does not depend on the type of `x`.
 """
 
-from __future__ import annotations
-
 from accordant.syntax import tree
 from accordant.typecheck.context import Context
 from accordant.typecheck.tasks.names import ANSWERED, AWAITS

@@ -20,8 +20,6 @@ runs at most once, since it is open only once.
 A local that only outlines read after an `await` is kept in a ghost, so they change no code.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from inspect import cleandoc

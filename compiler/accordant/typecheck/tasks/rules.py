@@ -1,7 +1,5 @@
 """What a service, an async procedure, a handler with `by`, and a type with `fresh` can't have."""
 
-from __future__ import annotations
-
 import keyword
 import re
 from collections.abc import Iterator

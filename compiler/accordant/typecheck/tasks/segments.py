@@ -6,8 +6,6 @@ loops are unrolled, and procedures inlined. Every pass of a loop awaits, so that
 to a local binds a new one, which stands for it in the rest of the path.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any, Final, TypeAlias, TypeVar

@@ -10,8 +10,6 @@ An operation without effects or `assert`s is never delayed, since nobody could t
 So an index in it has to be in range only while a task waits for the result.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 

@@ -1,7 +1,5 @@
 """Checks sequential code: async handlers, async procedures and operations."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, replace
 from typing import TypeAlias

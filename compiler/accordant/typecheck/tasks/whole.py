@@ -11,8 +11,6 @@ The last gives `fresh` its meaning. After a client has requested `Delete(file)`,
 `fresh File` returns that file.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from typing import assert_never
@@ -90,7 +88,7 @@ class Rewrite:
     def _limited(self, span: Span) -> Iterator[None]:
         try:
             yield
-        except (TooLargeError, RecursionError):
+        except TooLargeError, RecursionError:
             self._symbols.diagnostics.error(
                 Code.TOO_LARGE,
                 "this has too many `await`s, or too many paths from one to the next",

@@ -12,8 +12,6 @@ It is long since it is one list, of all that a spec can say: the classes refer t
 whoever reads a tree needs most of them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from functools import lru_cache
 from typing import ClassVar, Final, Literal, TypeAlias, Union

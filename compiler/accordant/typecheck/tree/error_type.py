@@ -4,8 +4,6 @@ The error type agrees with every type, which prevents follow-up errors. It never
 package, because `check` returns no tree once it has reported an error.
 """
 
-from __future__ import annotations
-
 from typing import cast
 
 from accordant.diagnostics import Span

@@ -6,8 +6,6 @@ the distinct nodes of each role, and of each other field of the protocol, are li
 immutable, and the lists are kept by identity, so they also serve a copy with other properties.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from functools import lru_cache
 from typing import Any, TypeVar

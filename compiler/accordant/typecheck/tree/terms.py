@@ -1,7 +1,5 @@
 """Constructors of checked expressions; `walk` takes them apart and rewrites them."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator
 from functools import reduce
 from typing import assert_never

@@ -9,8 +9,6 @@ maps, timers and questions hold no set or map; and the values of a map have a de
 map is a variable or directly the value of such a map.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import TypeAlias, assert_never

@@ -1,7 +1,5 @@
 """The parts of checked expressions and statements, for rules that look at all of them."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any, Final, TypeVar, assert_never, cast, get_args
 

@@ -1,7 +1,5 @@
 """Reads: a node's variables, a record's fields, a map's entries, what belongs to ordered values."""
 
-from __future__ import annotations
-
 from accordant.diagnostics import Code, Label, Span
 from accordant.syntax import tree
 from accordant.typecheck.claims import linearization_points

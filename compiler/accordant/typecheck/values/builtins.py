@@ -5,8 +5,6 @@ interpreter does not: it has its own meaning of each function, and the tests com
 table's examples. The names are not reserved: a declaration of the same name takes precedence.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 from dataclasses import dataclass

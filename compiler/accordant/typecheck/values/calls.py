@@ -8,8 +8,6 @@ A procedure may assign what its arguments read. In `step_down(term + 1)`, the ar
 bound by a `let` before the inlined body, and keeps its value when the body changes `term`.
 """
 
-from __future__ import annotations
-
 from itertools import islice
 from typing import Final
 

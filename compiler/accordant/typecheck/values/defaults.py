@@ -1,7 +1,5 @@
 """Defaults: of fields, and of shared constants."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Final
 

@@ -7,8 +7,6 @@ what `none`, `{}`, `zero` and a name that several enums share stand for.
 Where an expression stands decides what it may do: see `mode`.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Final, assert_never
 

@@ -5,8 +5,6 @@ can stand only where a handler computes it once: not under a binder or in a loop
 compare it: see `extreme_comparisons`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from functools import reduce
 from typing import Literal

@@ -4,8 +4,6 @@ It becomes `some min({x in s where c}, key=lambda x: k) if any(c for x in s) els
 has a `pick` for a `min` with a key, so a proof covers each element that ties.
 """
 
-from __future__ import annotations
-
 from accordant.diagnostics import Code
 from accordant.syntax import tree
 from accordant.typecheck.claims import formulas

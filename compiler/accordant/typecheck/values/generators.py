@@ -6,8 +6,6 @@ loop's own variable: `{o.customer: o for o in orders}` is refused, because two o
 customer, and the last would win.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from accordant.diagnostics import Code, Span

@@ -1,7 +1,5 @@
 """Integer expressions. They are linear, and so decidable, unless they say `nonlinear`."""
 
-from __future__ import annotations
-
 from typing import Literal, cast
 
 from accordant.diagnostics import Code, Span

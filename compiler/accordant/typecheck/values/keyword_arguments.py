@@ -4,8 +4,6 @@
 sense that way: `name` is in scope, and the parameter at that position is a `bool`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Protocol, TypeVar
 

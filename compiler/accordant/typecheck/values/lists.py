@@ -1,7 +1,5 @@
 """Lists: literals, elements, slices, concatenation, prefixes, and `range`."""
 
-from __future__ import annotations
-
 from accordant.diagnostics import Code, Span
 from accordant.syntax import tree
 from accordant.typecheck.context import Context

@@ -6,8 +6,6 @@ same stored entries would mean another map to the receiver, who reads a missing 
 variable, like a constant map, can only be used entry by entry.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from accordant.diagnostics import Code, Label, Span

@@ -4,8 +4,6 @@ A counter has literals, and moves by constants: both become chains of `.next` or
 ordered types have only the literal 0.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from accordant.diagnostics import Code, Span

@@ -1,7 +1,5 @@
 """Operators: connectives, comparisons, membership, and tests with `is`."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import cast
 

@@ -4,8 +4,6 @@ A pattern becomes a list of conditions. Its names become aliases for parts of th
 they need no binder and work in formulas as in code; a statement turns them into `let`s.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from msgspec.structs import replace

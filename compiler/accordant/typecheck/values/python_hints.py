@@ -1,7 +1,5 @@
 """What to write instead of Python's functions and methods for collections."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from accordant.syntax import tree

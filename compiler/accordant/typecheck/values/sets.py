@@ -3,8 +3,6 @@
 Behind the operator stands an element or another set, whose type tells them apart.
 """
 
-from __future__ import annotations
-
 from accordant.diagnostics import Code, Span
 from accordant.syntax import tree
 from accordant.typecheck.context import Context, all_of

@@ -4,8 +4,6 @@ This is a heuristic for the notes of `build`; no verdict depends on it. It prefe
 statement that may shrink a variable is enough, however rarely it runs.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import NamedTuple
 

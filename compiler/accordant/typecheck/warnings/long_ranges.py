@@ -4,8 +4,6 @@ A node does nothing else while a handler runs, so one request with a huge number
 analysis looks at one handler at a time: it does not follow a number through variables or messages.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from typing import TypeAlias
 

@@ -5,8 +5,6 @@ Or a crash disarms a timer that the node still needs, and nothing arms it again.
 safety property, so a proof does not show them.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterator
 from typing import assert_never

@@ -6,8 +6,6 @@ told apart by the timeout: one that resends arms the timer again, sends accordin
 and leaves the backlog for acknowledgements to shrink.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 
 from accordant.diagnostics import Code, Diagnostics

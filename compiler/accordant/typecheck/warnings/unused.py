@@ -1,7 +1,5 @@
 """Warnings about a spec that is right as far as it goes, but has loose ends."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Container
 

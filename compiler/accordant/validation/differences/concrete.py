@@ -1,7 +1,5 @@
 """Real Python objects for symbolic values, and a module that is loaded in order to run them."""
 
-from __future__ import annotations
-
 import ast
 import builtins
 import dataclasses

@@ -4,8 +4,6 @@ Nothing of the symbolic execution of the code is used here, so a difference that
 not rest on it.
 """
 
-from __future__ import annotations
-
 import itertools
 from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, Sequence
@@ -96,7 +94,7 @@ class Confirmation:
 def _trying(run: Callable[[], Difference | None]) -> Difference | None:
     try:
         return run()
-    except (Inexact, Refused, Unsupported):
+    except Inexact, Refused, Unsupported:
         return None
 
 

@@ -3,8 +3,6 @@
 The format is that of accordant_runtime/contract.py.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from typing import Any, TypeAlias
 

@@ -4,8 +4,6 @@ The solver's answer is only a suggestion. `Input` takes from it the values of th
 else, and computes quantifiers, sums and choices by enumeration.
 """
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Final

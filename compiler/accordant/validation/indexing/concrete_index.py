@@ -1,7 +1,5 @@
 """An index for confirming differences: it keeps the contract in searches.py by trying every row."""
 
-from __future__ import annotations
-
 import operator
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass

@@ -11,8 +11,6 @@ only those that the table's `reads` name. Take the index of `first job in open b
 By induction over the writes, the stored entries are then those of the present state.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 

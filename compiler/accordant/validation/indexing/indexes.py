@@ -5,8 +5,6 @@ An index ranges over the *rows* of its source. A row is the keys of one durable 
 `entry` returns the group and key of a row, or None if the index omits the row.
 """
 
-from __future__ import annotations
-
 import ast
 from collections.abc import Sequence
 from typing import Final, Literal, TypeAlias

@@ -7,8 +7,6 @@
 sum, `find` has a third argument: `lambda ELEMENT: SUMMAND`.
 """
 
-from __future__ import annotations
-
 import ast
 from dataclasses import dataclass
 from typing import Final

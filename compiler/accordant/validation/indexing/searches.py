@@ -23,8 +23,6 @@ So it holds under two conditions. index_upkeep.py checks that the table names th
 write can change, and tracked_writes.py that a search is preceded by the writes of its operation.
 """
 
-from __future__ import annotations
-
 import ast
 import copy
 from collections.abc import Callable, Iterator, Mapping, Sequence

@@ -8,8 +8,6 @@ Both are excluded if, at each search, the tracked writes lead from the state bef
 present one: whatever differs between two searches was then noted between them.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from accordant.validation import algebra, functions, logic

@@ -6,8 +6,6 @@ already has an owner, or putting one into an immutable value or a list, is a fau
 a node is a tree before and after each step, and no effect can change after it was returned.
 """
 
-from __future__ import annotations
-
 import itertools
 from dataclasses import dataclass, replace
 from functools import partial

@@ -1,7 +1,5 @@
 """Symbolic execution of the statements and expressions of the subset."""
 
-from __future__ import annotations
-
 import ast
 import builtins as python
 from collections.abc import Callable, Iterable, Mapping

@@ -12,8 +12,6 @@ finished iterations, and one more iteration agrees with it. A body that discards
 A list that the body appends to and never reads needs no induction.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 from functools import partial

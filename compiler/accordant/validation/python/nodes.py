@@ -6,8 +6,6 @@ no step changes anything else. So `Run.intact` compares all other slots with the
 step: code that kept a hidden counter, or left a list's cache stale, would fail there.
 """
 
-from __future__ import annotations
-
 import ast
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, replace

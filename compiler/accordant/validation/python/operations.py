@@ -1,7 +1,5 @@
 """Python's operators, and the methods of its collections, on values that are no `Choice`."""
 
-from __future__ import annotations
-
 import ast
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, replace

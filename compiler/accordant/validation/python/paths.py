@@ -9,8 +9,6 @@ is out of range, and execution continues as if it were in range. Python that the
 understand is a fault too, so it passes only where it is proved unreachable.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
 from functools import partial

@@ -32,8 +32,6 @@ iteration to the next, and no effect may depend on the order of an unsorted set.
 must have one owner, so `self.a = self.b` is an error.
 """
 
-from __future__ import annotations
-
 import ast
 import builtins
 import hashlib
@@ -383,7 +381,7 @@ def plain(node: ast.expr | None) -> Any:
     assert node is not None
     try:
         return ast.literal_eval(node)
-    except (ValueError, TypeError):
+    except ValueError, TypeError:
         raise outside(node) from None
 
 

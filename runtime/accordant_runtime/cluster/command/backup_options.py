@@ -1,7 +1,5 @@
 """The options of `accordant cluster backup` and `restore`."""
 
-from __future__ import annotations
-
 import argparse
 from pathlib import Path
 from typing import Final, TypeVar

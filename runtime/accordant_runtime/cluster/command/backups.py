@@ -1,7 +1,5 @@
 """`accordant cluster backup` and `restore`."""
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import json

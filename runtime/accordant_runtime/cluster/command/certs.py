@@ -1,7 +1,5 @@
 """`accordant certs`: an authority, and certificates for nodes and clients."""
 
-from __future__ import annotations
-
 import argparse
 import json
 import shlex

@@ -1,7 +1,5 @@
 """The options of `accordant certs`."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from accordant_common.command_line.parser import Parser

@@ -1,7 +1,5 @@
 """`accordant members`: list and change the members of a running cluster."""
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import json

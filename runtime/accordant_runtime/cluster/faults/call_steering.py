@@ -1,7 +1,5 @@
 """The methods of `Cluster` by which a test chooses what becomes of calls (steering.py)."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from msgspec.structs import replace

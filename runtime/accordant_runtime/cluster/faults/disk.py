@@ -5,8 +5,6 @@ limit (`RLIMIT_FSIZE`), so SQLite gets an error from the system somewhere in its
 middle of a page. Everything else the process writes is outside of that time and goes on.
 """
 
-from __future__ import annotations
-
 import resource
 import shutil
 from collections.abc import Callable, Iterable

@@ -5,8 +5,6 @@ that is durable and an application that has not been told of it. So an applicati
 moments by `crash_point`, and the `Killer` has a node die at one of them, or just anywhere.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import signal

@@ -8,8 +8,6 @@ and reliable messages are delayed in order, or lost with their connection, which
 Calls to services get their faults here too, so they have them on every kind of place.
 """
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import suppress
 from random import Random, random

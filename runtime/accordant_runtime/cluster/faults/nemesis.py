@@ -4,8 +4,6 @@ Several hands work at the same time, each with its own random numbers, so that f
 node is in one hand at a time. Every fault is undone by the hand that made it.
 """
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections import Counter
@@ -149,7 +147,7 @@ class Nemesis:
             self.counts[fault] += 1
             try:
                 await self._harm(random, fault, nodes)
-            except (NodeDown, ClusterFailure):
+            except NodeDown, ClusterFailure:
                 if not self._cluster.deaths:
                     raise
                 return  # a node has died of something else: that is the result of the run

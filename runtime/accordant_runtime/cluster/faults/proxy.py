@@ -8,8 +8,6 @@ So messages are lost only with their connection, and what was held arrives late,
 link is released.
 """
 
-from __future__ import annotations
-
 import asyncio
 import socket
 from typing import Final, cast

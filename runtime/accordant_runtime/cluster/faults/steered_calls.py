@@ -1,7 +1,5 @@
 """A node's calls to services, with the picks and faults that a test has chosen (steering.py)."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 from uuid import uuid4

@@ -4,8 +4,6 @@ Only what the model allows can be chosen. A `pick` takes one of its candidates, 
 most once. Each kind of cluster carries that out: simulated_calls.py and steered_calls.py.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterable, Sequence
 from typing import Literal, TypeAlias

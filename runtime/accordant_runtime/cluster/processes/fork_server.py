@@ -7,8 +7,6 @@ pid and later its exit code. The server and its nodes end when the cluster's pro
 server also ends when it has had no nodes for a while.
 """
 
-from __future__ import annotations
-
 import gc
 import os
 import selectors

@@ -5,8 +5,6 @@ are kept for the next cluster of this process. A node inherits things that canno
 fork, such as the import path and resource limits; a server is reused only if all these still match.
 """
 
-from __future__ import annotations
-
 import asyncio
 import atexit
 import os

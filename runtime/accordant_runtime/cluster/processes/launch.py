@@ -5,8 +5,6 @@ one JSON object a line. The cluster sends `Order`s, and gets a `Report` for each
 reports with the number 0 come by themselves.
 """
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 import msgspec

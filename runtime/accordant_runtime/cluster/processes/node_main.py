@@ -4,8 +4,6 @@ Over the channel (`launch.py`) the cluster reads the node's variables, submits r
 outputs and injects faults. When the channel closes, the node dies as if by SIGKILL.
 """
 
-from __future__ import annotations
-
 import asyncio
 import signal
 import socket

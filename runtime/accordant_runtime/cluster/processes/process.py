@@ -1,7 +1,5 @@
 """One node of a cluster as the cluster sees it: its process, its line, its log."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import shutil

@@ -8,8 +8,6 @@ that is returned. Those after it may never be committed, and a restore drops the
 Each item is `[path, base 64]`: the next bytes of a file.
 """
 
-from __future__ import annotations
-
 import asyncio
 from base64 import b64decode, b64encode
 from pathlib import Path

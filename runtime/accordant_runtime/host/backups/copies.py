@@ -10,8 +10,6 @@ To stand still takes a few milliseconds. A node does so for `PATIENCE` seconds a
 no copy if it has gone on meanwhile.
 """
 
-from __future__ import annotations
-
 import asyncio
 import shutil
 import sqlite3

@@ -4,8 +4,6 @@ A restored cluster has a removed founder (cluster/recovery.py), whose name is `r
 of the cluster that the data came from, and a random part. Peers send it with their directories.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from contextlib import suppress

@@ -11,8 +11,6 @@ is left to its callers: they check which instance it is, and an upgrade may lock
 See docs/backend/adapters.md#versions.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Sequence
 from copy import copy

@@ -8,8 +8,6 @@ From a failed attempt until a successful one, a request that needs the register 
 it delays no others. A peer's message on a default link is then lost. Other events keep waiting.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from typing import Any, Final

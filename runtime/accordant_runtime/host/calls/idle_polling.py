@@ -9,8 +9,6 @@ To the model that timer is late, so every proof allows it, unless the spec bound
 answer is ever made up: the pass that does run makes its call like any other.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Sized
 from copy import deepcopy

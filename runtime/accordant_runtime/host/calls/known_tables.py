@@ -5,8 +5,6 @@ service, a node that has used one refuses a database that lacks it. A new table 
 of its rows, and would be in the way of the restore that brings them back.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from typing import Any, Final, NamedTuple
 

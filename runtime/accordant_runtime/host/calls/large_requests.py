@@ -4,8 +4,6 @@ A refused request has never happened, which every proof allows. A task that has 
 ended alone, and would repeat such a call for ever.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 
 from accordant_runtime.calls import Calls, Site

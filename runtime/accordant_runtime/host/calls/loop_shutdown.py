@@ -8,8 +8,6 @@ A loop that begins with the task's first `await` takes new work, so it ends at o
 be a part of one piece of work, and ends only when time is getting short.
 """
 
-from __future__ import annotations
-
 
 class Passes:
     """The awaits of one run since the beginning of its present pass, by their labels."""

@@ -6,8 +6,6 @@ state, and are unknown afterwards: with each step for a role that may always pau
 a planned stop.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any, Final
 

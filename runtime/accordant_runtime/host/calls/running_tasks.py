@@ -3,8 +3,6 @@
 A task's key is users' data, so it is shown only on request.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections import defaultdict
 from collections.abc import Iterator

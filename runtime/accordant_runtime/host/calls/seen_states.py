@@ -4,8 +4,6 @@ The marks are in a file of their own and not in the node's store, so that they c
 after the node has failed. A mark that is old or lost only makes the node notice less.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Any, Final
@@ -30,7 +28,7 @@ class SeenStates:
         try:
             content = self._path.read_bytes()
             self._marks = msgspec.json.decode(content, type=dict[str, tuple[str, str]])
-        except (FileNotFoundError, NotADirectoryError):
+        except FileNotFoundError, NotADirectoryError:
             pass
         except (OSError, msgspec.MsgspecError) as error:
             self._warn(error)

@@ -5,8 +5,6 @@ the place says so or does not answer in time, which the model allows for every c
 allow an outcome to be late, and an unknown one waits a little, or `until answered` would spin.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections import Counter, defaultdict
 from collections.abc import AsyncIterator, Callable, Iterator, Mapping

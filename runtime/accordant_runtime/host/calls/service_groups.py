@@ -8,8 +8,6 @@ An attempt reads the group's place, compares that with what the witnesses have r
 and has them record it (services/group_records.py). Only then does the group get calls.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress

@@ -4,8 +4,6 @@ A node first only reads what their places have, so that it creates and upgrades 
 refused. Then it opens them, and records that they belong together (services/deployment.py).
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager

@@ -6,8 +6,6 @@ without an uncaught `Unknown`, and all steps of that are durable. To the model t
 repeats a request, which every proof allows.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
@@ -283,7 +281,7 @@ class Submissions:
     async def _attempt(self, claim: Claim) -> None:
         try:
             await self._run(claim)
-        except (Unavailable, HostError):  # the node is ending, or cannot look up equal keys
+        except Unavailable, HostError:  # the node is ending, or cannot look up equal keys
             if not self._host.turns.closed:
                 await asyncio.sleep(POLL)  # or it would claim the row again at once
             self._released.append(Release(claim))

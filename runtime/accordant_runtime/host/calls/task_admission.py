@@ -5,8 +5,6 @@ of that task instead, behind those that came earlier. It is checked again in its
 request can get in between. To the model this is a client that makes its request later.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Hashable
 from dataclasses import dataclass, field
@@ -103,7 +101,7 @@ class Turns:
             self._unstepped.add(taken)
         try:
             await taken
-        except (asyncio.CancelledError, HostError):
+        except asyncio.CancelledError, HostError:
             task = asyncio.current_task()
             if task is not None and task.cancelling():
                 raise

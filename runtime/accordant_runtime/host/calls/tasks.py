@@ -1,7 +1,5 @@
 """Follows the tasks that requests start, so that each step of one can be traced to its request."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Hashable, Iterator, Mapping
 from contextvars import Context

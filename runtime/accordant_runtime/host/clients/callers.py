@@ -33,8 +33,6 @@ has a `where`, or if the output has all fields of the request. It does not wait 
 only the busy task makes.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections import deque
 from collections.abc import Callable, Hashable, Iterator, Mapping

@@ -1,7 +1,5 @@
 """Requests and calls on a running host, for the program that embeds it and for its clients."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any
 

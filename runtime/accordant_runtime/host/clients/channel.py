@@ -1,7 +1,5 @@
 """The client's end of the client protocol (wire/calls.py): one connection to one node."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import ssl

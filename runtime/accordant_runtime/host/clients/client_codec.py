@@ -3,8 +3,6 @@
 As between peers, the newer side speaks the older version if its module was built `--from` that.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import lru_cache
 from typing import Any, Final, Literal

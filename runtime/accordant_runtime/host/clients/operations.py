@@ -1,7 +1,5 @@
 """The operations of the client protocol. Messages in them are encoded as in codec.py."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Which requests and answers a node can be given: what its application says, and what tests say."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from accordant_runtime.calls import client_requests

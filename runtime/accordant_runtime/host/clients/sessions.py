@@ -7,8 +7,6 @@ that was started with `serve_clients`: their certificates may have been issued f
 The application's own operations are open to them in any case.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable, Collection, Mapping
 from dataclasses import dataclass

@@ -4,8 +4,6 @@ Only digests of their fields are kept. Those of a step that writes are stored wi
 all others at a pause, so they outlive a restart whenever the step's effects do.
 """
 
-from __future__ import annotations
-
 import json
 from collections import deque
 from collections.abc import Callable, Collection, Mapping

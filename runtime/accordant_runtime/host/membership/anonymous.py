@@ -6,8 +6,6 @@ takes no more steps. That is why the role must be allowed to crash. It must have
 either, since nobody would ever read that again.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Mapping
 from secrets import token_hex

@@ -7,8 +7,6 @@ out of the file does not remove it, as the file may merely be old. Entries are n
 that a name cannot be used twice.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import replace
 from pathlib import Path
@@ -66,11 +64,11 @@ def read_directory(data: Path) -> Directory | None:
             )
         if file.checksum == crc32(file.directory):
             return msgspec.json.decode(file.directory, type=Directory)
-    except (FileNotFoundError, NotADirectoryError):
+    except FileNotFoundError, NotADirectoryError:
         return None
     except OSError as error:
         raise StorageError(unusable(data, error)) from None
-    except (msgspec.DecodeError, UnicodeDecodeError):
+    except msgspec.DecodeError, UnicodeDecodeError:
         pass
     raise StorageError(f"{path} is damaged; restore it from a copy")
 

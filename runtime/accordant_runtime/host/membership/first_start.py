@@ -11,8 +11,6 @@ in the handshake, which stops the node (disk_checks.py). That leaves two gaps:
 Data from `--init` or from a join needs neither. `require_init = false` turns both off.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path

@@ -1,7 +1,5 @@
 """What makes a cluster this one, as text: for a node's store, and for its peers."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping
 from typing import Any

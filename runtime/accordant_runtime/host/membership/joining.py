@@ -6,8 +6,6 @@ Only a node that nobody answers takes its file for the founding one, and never o
 join, by `--join` or by `join = true` in its table.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from contextlib import closing, suppress

@@ -11,8 +11,6 @@ only by a later announcement of its node. If two disks or roles claim one name o
 name is removed. A peer that may be Byzantine is believed only about its own address.
 """
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Callable, Mapping

@@ -6,8 +6,6 @@ reads who the nodes are. So their steps are the same in every cluster, and a run
 is a run of the model that has all of them, provided that no two have the same name.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

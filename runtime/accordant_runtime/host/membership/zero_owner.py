@@ -9,8 +9,6 @@ the first node of the file with which it is opened again, as it was meant then.
 A cluster file may name the nodes in `zero`, for a node that begins anew beside such data.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator, Mapping
 from dataclasses import replace

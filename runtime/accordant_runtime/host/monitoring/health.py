@@ -1,7 +1,5 @@
 """A node's health check, which any thread can make."""
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import suppress
 from dataclasses import dataclass

@@ -4,8 +4,6 @@ A line that cannot be written is lost, and nothing else: the disk that has the l
 whoever reads it may have gone.
 """
 
-from __future__ import annotations
-
 import logging
 import os
 import sys

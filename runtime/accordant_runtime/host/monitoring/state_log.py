@@ -4,8 +4,6 @@ A role may change its state with every request, so at most one line is logged pe
 change is logged when the second is over, if the node is still in that state.
 """
 
-from __future__ import annotations
-
 import asyncio
 import enum
 import time

@@ -4,8 +4,6 @@ The host adds to plain numbers; a collector makes metrics of them when somebody 
 next to nothing that way, and it happens at every step.
 """
 
-from __future__ import annotations
-
 import enum
 import math
 import socket

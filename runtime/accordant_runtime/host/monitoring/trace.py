@@ -48,8 +48,6 @@ effects, though their delays are not compared. The effects are:
 - `Disarm`: `{"disarm": timer}`.
 """
 
-from __future__ import annotations
-
 import os
 import time
 from collections.abc import Callable, Mapping

@@ -7,8 +7,6 @@ and it never dials a node that was removed. So the other one knocks: it connects
 their directories in the handshake, and the connection is closed.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable
 from itertools import cycle
@@ -63,5 +61,5 @@ async def knock(
         try:
             while await attempt(address) is None:
                 await asyncio.sleep(SHORTEST_PAUSE)
-        except (OSError, TimeoutError):
+        except OSError, TimeoutError:
             pass  # the peer is down, or it is elsewhere

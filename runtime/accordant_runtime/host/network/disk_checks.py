@@ -9,8 +9,6 @@ A node of another cluster with the same names makes the same claim, and must not
 The disks distinguish the clusters (`is_foreign`), and every runtime that has them sends them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Mapping
 from pathlib import Path
 from typing import Final

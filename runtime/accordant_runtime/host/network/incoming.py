@@ -6,8 +6,6 @@ application prepares for it, and while its large values are written. The sender'
 what waits here, so the connection is still read and acknowledgements keep arriving.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections import deque
 from collections.abc import Callable, Collection, Sequence

@@ -13,8 +13,6 @@ nodes announce their level, and one whose full outboxes all lead to full nodes k
 messages of full nodes, until an outbox reaches `OVERDRAFT` times the limit.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections import defaultdict, deque
 from collections.abc import Callable, Iterator, Mapping

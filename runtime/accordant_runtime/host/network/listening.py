@@ -1,7 +1,5 @@
 """Sockets: the one at which a node listens, and those of its connections."""
 
-from __future__ import annotations
-
 import asyncio
 import socket
 from typing import Any, Final

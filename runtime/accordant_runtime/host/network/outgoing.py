@@ -7,8 +7,6 @@ their files. So is a message beyond the limits of the wire, which blocks the lin
 leave a gap.
 """
 
-from __future__ import annotations
-
 import dataclasses
 from collections import deque
 from collections.abc import Callable, Iterator, Mapping

@@ -21,8 +21,6 @@ nothing, and should the first copy be lost with its connection, it will be repea
 equal ones are left out, not all of a kind: a leader may send one large entry after the other.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections import deque
 from collections.abc import Callable, Iterator

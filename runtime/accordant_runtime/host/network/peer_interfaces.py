@@ -1,7 +1,5 @@
 """What the connections to peers (peers.py) serve, and what they ask of the node."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from typing import Protocol
 

@@ -12,8 +12,6 @@ Whatever comes that is not as it should be closes the connection it came on, and
 else.
 """
 
-from __future__ import annotations
-
 import asyncio
 import socket
 import ssl

@@ -6,8 +6,6 @@ has a URI of another kind, so that it never passes for a node's. None outlives i
 `renew` replaces a file, and it keeps the key.
 """
 
-from __future__ import annotations
-
 import datetime
 import ipaddress
 import os
@@ -126,7 +124,7 @@ def is_issuer(authority: x509.Certificate, certificate: x509.Certificate) -> boo
     """Whether `authority` has signed `certificate`."""
     try:
         certificate.verify_directly_issued_by(authority)
-    except (ValueError, TypeError, InvalidSignature, UnsupportedAlgorithm):
+    except ValueError, TypeError, InvalidSignature, UnsupportedAlgorithm:
         return False
     return True
 

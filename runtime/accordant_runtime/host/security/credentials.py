@@ -1,7 +1,5 @@
 """A running node's certificates: reloading them, and reporting when they expire."""
 
-from __future__ import annotations
-
 import asyncio
 import ssl
 import time

@@ -12,8 +12,6 @@ A proof is an HMAC of both nonces, of its side, and of the listener's name. So a
 taken the port of a stopped node can neither pass for it, nor relay the proof to another node.
 """
 
-from __future__ import annotations
-
 import asyncio
 import hmac
 import os

@@ -4,8 +4,6 @@ A certificate is for one node if it says so in a URI among its alternative names
 not do: it says where something is, not which node it is.
 """
 
-from __future__ import annotations
-
 import ipaddress
 import re
 import socket

@@ -1,7 +1,5 @@
 """Counts and logs the violations of a spec's bounds on timers and on messages."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterable, Iterator
 from typing import Any, Final

@@ -11,8 +11,6 @@ frame took too long if even the latest instant that earlier samples allow for it
 long ago, or if a round trip took more than twice the bound.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Iterator
 from struct import Struct

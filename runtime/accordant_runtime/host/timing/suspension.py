@@ -12,8 +12,6 @@ A protocol's timers may be any of these. So they run on the loop's clock, and ar
 machine has slept (`Sleep`).
 """
 
-from __future__ import annotations
-
 import sys
 import time
 from collections.abc import Callable

@@ -14,8 +14,6 @@ The loop's clock stands still while the machine is suspended, and a lease must n
 is missing is taken off all timers (`skip`) before anything else is stepped.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Iterable
 from random import Random

@@ -5,8 +5,6 @@ which one transaction rewrites (`storage/migration.py`). The clock, the links' c
 name and the application's files mean the same in every version, and stay as they are.
 """
 
-from __future__ import annotations
-
 import json
 import time
 from collections.abc import Iterator, Mapping

@@ -1,7 +1,5 @@
 """What a node's data records of its earlier versions, and the cluster as those saw it."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping
 from contextlib import suppress

@@ -8,8 +8,6 @@ an older one, which would drop fields. So a node refuses the first older hello o
 older peer repeats it, and any other returns to its own hash.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Mapping
 from contextlib import suppress

@@ -6,8 +6,6 @@ and each run is converted when it is transmitted. Only a rollback must rewrite t
 module cannot read them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any, Final
 

@@ -4,8 +4,6 @@ services/identity.py admits such an upgrade, like one after a full stop, if the 
 `override`. As for a node's data, the check means something only if the old nodes have stopped.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass, replace
 from pathlib import Path

@@ -5,8 +5,6 @@ only if a majority agrees with it. It is also compared with its own past: it sto
 digests, and must reach the same state when it replays the log, which it may do with changed code.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Mapping
 from contextlib import suppress
 from hashlib import sha256
@@ -101,7 +99,7 @@ def read_record(path: Path) -> Record:
     """Return the stored record. It is not synced, so a power failure may have left none."""
     try:
         return msgspec.msgpack.decode(path.read_bytes(), type=Record)
-    except (FileNotFoundError, ValueError, msgspec.DecodeError):
+    except FileNotFoundError, ValueError, msgspec.DecodeError:
         return Record()
 
 

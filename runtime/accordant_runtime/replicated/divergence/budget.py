@@ -1,7 +1,5 @@
 """A limit on the time that optional checks take."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 from math import inf

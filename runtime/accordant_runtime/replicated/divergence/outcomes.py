@@ -5,8 +5,6 @@ A line is begun before an entry is applied and ended before anyone is answered: 
 process. Lines are not synced: they survive the process, and a power failure may take the last ones.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Iterable

@@ -5,8 +5,6 @@ attributes, closures, default arguments and attributes of functions. Their conte
 before and after a call. A node then stops; checking.py tests whether it does harm.
 """
 
-from __future__ import annotations
-
 import dis
 import gc
 from collections import deque

@@ -9,8 +9,6 @@ A node that is killed may leave calls that no record covers. So until it stops g
 has the fingerprint of each method, and such a call is replayed only by the same code.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextlib import suppress
 from typing import Final

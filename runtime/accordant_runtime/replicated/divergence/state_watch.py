@@ -5,8 +5,6 @@ by level and mostly in C, several times faster than the encoding. It affects onl
 what replicas agree on, so nodes need not survey the same calls.
 """
 
-from __future__ import annotations
-
 import datetime as dt
 import gc
 from collections import defaultdict, deque

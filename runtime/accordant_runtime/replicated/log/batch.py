@@ -10,8 +10,6 @@ an earlier one than the latest that was seen is settled as well: the network, or
 still, may have held it back for any time, and its clients are gone.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 from struct import Struct

@@ -22,8 +22,6 @@ A node's clock is the time at its start, and counts from there, also while the m
 a clock that is set while the node runs changes nothing.
 """
 
-from __future__ import annotations
-
 import asyncio
 import time
 from struct import Struct

@@ -5,8 +5,6 @@ that, so that the nodes do not all wait for their disks at once. A snapshot show
 began, between two entries. If the disk is full, the log stays until it has grown further.
 """
 
-from __future__ import annotations
-
 import asyncio
 from math import inf
 from random import uniform

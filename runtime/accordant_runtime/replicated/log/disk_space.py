@@ -9,8 +9,6 @@ Each node looks at its own disk all the time, and tells the others while that is
 so is believed for a while; a node that is gone fills no disk.
 """
 
-from __future__ import annotations
-
 import asyncio
 import shutil
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """Sees to it that there is an entry of the log, which carries the time, once a key is due."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from typing import Final

@@ -1,7 +1,5 @@
 """Loads a snapshot while the node keeps running. Later entries wait until it is loaded."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import deque
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """The interface between replication and a state machine, with its snapshot format."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any, Protocol, TypeVar
 

@@ -3,8 +3,6 @@
 A module without membership changes has no `voters`: all its nodes vote.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection
 
 from accordant_runtime.host.application import Node

@@ -11,8 +11,6 @@ Where clients do not come back so soon, too few come in that time, and the wait 
 such a one the next batches go at once, twice as many each time; one wait in 64 costs nobody much.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from typing import Final

@@ -1,7 +1,5 @@
 """This node's copy of the state: applies what is in the log, and takes states in its place."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Sequence
 from typing import Any, Generic

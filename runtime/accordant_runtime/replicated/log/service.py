@@ -23,8 +23,6 @@ A node that is given such a state in place of entries never sees their results. 
 own among them it knows only that it was executed.
 """
 
-from __future__ import annotations
-
 import asyncio
 import secrets
 import time

@@ -1,7 +1,5 @@
 """Long work on the event loop, in slices between which the node goes on."""
 
-from __future__ import annotations
-
 import asyncio
 from time import perf_counter
 

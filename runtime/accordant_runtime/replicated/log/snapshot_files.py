@@ -5,8 +5,6 @@ snapshot fetches only those that it lacks. A sender keeps its files for a while 
 it has a later snapshot by then.
 """
 
-from __future__ import annotations
-
 import asyncio
 import shutil
 from collections.abc import Callable, Collection, Coroutine, Iterable

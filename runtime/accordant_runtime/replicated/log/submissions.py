@@ -5,8 +5,6 @@ is slow, or no majority is there to commit it. To submit it again would only mak
 What a leader has in its log stays there as long as its term; of another term, nobody knows.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import TypeAlias
 

@@ -1,7 +1,5 @@
 """What a node has sent to the leader, or has to send, and who waits for it."""
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Sequence
 from dataclasses import dataclass

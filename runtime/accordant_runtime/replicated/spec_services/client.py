@@ -8,8 +8,6 @@ the caller therefore reads the index of the log. That read is linearizable, so i
 below one that was seen before the read began only if the log has gone back.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 from collections import Counter

@@ -31,8 +31,6 @@ A snapshot has `\\x02` in place of `\\x01` if the identity has format 2, or if o
 own module. Its array then ends with their nodes.
 """
 
-from __future__ import annotations
-
 import json
 from typing import ClassVar, Final, TypeAlias
 

@@ -4,8 +4,6 @@ The rows have the types of the newest version. The previous version's code reads
 as it does in a database, and what it reads and writes is converted.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any, NamedTuple, TypeAlias
 

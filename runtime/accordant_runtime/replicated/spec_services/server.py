@@ -9,8 +9,6 @@ faster than a server's, however the servers' clocks are set. It falls behind by 
 those two moments, which includes any time for which the new leader was down.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os

@@ -11,8 +11,6 @@ by which callers notice a restored backup. An entry does the same on every repli
   stops.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from hashlib import sha256
@@ -162,7 +160,7 @@ class Machine:
         try:
             request = commands.decode_request(REQUESTS[format_, kind], data)
             answer = self._answer(request, seed, writes)
-        except (ReplicaError, MemoryError, RecursionError):
+        except ReplicaError, MemoryError, RecursionError:
             raise  # which may happen on this replica alone
         except Exception as error:
             answer = commands.Refused(described(error))
@@ -279,7 +277,7 @@ class Machine:
             result = codec.encode(ran.result)
             if keep and (record := declaration.record(name, arguments, self.time, ran)):
                 self.outputs += [*map(codec.encode_message, ran.outputs), {RECORD: record}]
-        except (MemoryError, RecursionError):
+        except MemoryError, RecursionError:
             raise
         except NewerValue as error:
             return commands.Refused(str(error))

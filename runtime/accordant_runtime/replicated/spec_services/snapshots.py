@@ -5,8 +5,6 @@ is in the head's `data`, or in its `files`. Rows are immutable, so a snapshot be
 copy of their table, and encodes them in slices while the node keeps working.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 from collections.abc import Iterable, Iterator, Mapping

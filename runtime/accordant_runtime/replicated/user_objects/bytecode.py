@@ -1,7 +1,5 @@
 """What the bytecode of a user's class shows: its attributes, its calls, and whether it changed."""
 
-from __future__ import annotations
-
 import builtins
 import dataclasses
 import dis

@@ -19,8 +19,6 @@ too, or it is no plain `dict`, it is also a node, and the instance's only part. 
 ignore that part.
 """
 
-from __future__ import annotations
-
 import enum
 from collections import Counter
 from collections.abc import Collection, Iterator, Mapping, Sequence
@@ -100,7 +98,7 @@ class _Writer:
                 return _MARK + _write(([], top, nodes))
             keys = self._constants()
             return _MARK + _write((classes, top, nodes, keys) if keys else (classes, top, nodes))
-        except (OverflowError, UnicodeError):
+        except OverflowError, UnicodeError:
             if self._careful:
                 raise
         for node in self._nodes:
@@ -507,7 +505,7 @@ def dumps(value: Any) -> bytes:
     if type(value) in ATOMS or _are_plain_arguments(value):
         try:
             return _write(value)
-        except (OverflowError, UnicodeError):
+        except OverflowError, UnicodeError:
             pass
     try:
         return _Writer(None, False, ()).write("", value)

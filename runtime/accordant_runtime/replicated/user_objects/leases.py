@@ -3,8 +3,6 @@
 Its methods are replayed from stored logs, so their behaviour must never change.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from accordant_runtime.replicated.classes import read

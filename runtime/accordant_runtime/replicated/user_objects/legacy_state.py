@@ -4,8 +4,6 @@ Payloads express neither shared values nor the containers of `collections`, so `
 `_Container` stand in for them.
 """
 
-from __future__ import annotations
-
 import dataclasses
 from collections import Counter, OrderedDict, defaultdict, deque
 from collections.abc import Mapping

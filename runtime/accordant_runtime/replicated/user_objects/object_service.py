@@ -4,8 +4,6 @@ Twice a second each node sends the others a `Report`. The leader writes a `CHECK
 object has changed, and an `UPGRADE` entry when all members have a newer class.
 """
 
-from __future__ import annotations
-
 import asyncio
 import sys
 from collections import deque

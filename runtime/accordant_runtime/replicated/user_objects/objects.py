@@ -8,8 +8,6 @@ A snapshot is `_MAGIC`, a `_Head` in MessagePack, and the CRC-32 of both. The he
 in `data`, or names the files that it is cut into.
 """
 
-from __future__ import annotations
-
 import asyncio
 import dis
 import signal

@@ -1,7 +1,5 @@
 """What nodes tell each other about their replicas and their code, and which calls that permits."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from math import inf
 from typing import Final

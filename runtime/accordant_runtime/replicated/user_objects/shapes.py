@@ -5,8 +5,6 @@ table says so. An instance of a class that is written in Python is its class and
 `__dict__` and its slots, whatever its fields are. No code of the class runs when it is restored.
 """
 
-from __future__ import annotations
-
 import dataclasses
 import datetime as dt
 import enum

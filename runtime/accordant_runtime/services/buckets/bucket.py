@@ -6,8 +6,6 @@ starts until those leases have expired. From then on a version that is no longer
 call and gets no answer. Its earlier calls can still land, which the proof of an upgrade covers.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import time

@@ -6,8 +6,6 @@ second one. Otherwise only the changed objects are read again, so the listings g
 That misses only an object that is both created and deleted between two listings.
 """
 
-from __future__ import annotations
-
 import json
 import time
 from collections.abc import Callable, Mapping

@@ -13,8 +13,6 @@ A new service's folder is private. Whatever is created in it gets the folder's p
 umask, so a folder that somebody has prepared for a group stays usable by that group.
 """
 
-from __future__ import annotations
-
 import errno
 import os
 import re

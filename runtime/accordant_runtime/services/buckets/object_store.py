@@ -1,7 +1,5 @@
 """What a `Bucket` needs of a directory or of S3."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterator, Mapping
 from typing import Protocol
 

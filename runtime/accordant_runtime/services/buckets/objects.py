@@ -39,8 +39,6 @@ A value is one line of JSON with sorted field names and no spaces, such as
 as they are, unless they are such a line themselves; then they become `{"bytes":"BASE64"}`.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterator

@@ -5,8 +5,6 @@ even if such a write lands late. A lower value than one that was seen before the
 the store has gone back. The converse does not hold, since not every write raises the counter.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextlib import suppress
 from typing import Final

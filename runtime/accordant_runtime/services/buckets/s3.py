@@ -1,7 +1,5 @@
 """A `Bucket` on S3, or on a store with its API, through boto3. No request is ever sent twice."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Collection, Iterator, Mapping
 from itertools import chain, islice, pairwise

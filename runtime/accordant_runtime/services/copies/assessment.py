@@ -1,7 +1,5 @@
 """Comparing some databases with each other's records, and saying which of them do not fit."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 from itertools import product

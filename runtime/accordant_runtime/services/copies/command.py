@@ -1,7 +1,5 @@
 """`accordant copies`: detaching copies of a spec's services, and confirming originals."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import sys

@@ -1,7 +1,5 @@
 """Connections to services that are admitted as partners, and the upkeep of their records."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """What an operator can decide about some databases: that they are independent, or the originals."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace

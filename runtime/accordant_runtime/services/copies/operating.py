@@ -1,7 +1,5 @@
 """Looking at services for an operator's decision, and carrying that out."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from accordant_runtime.services.connection import Caller, ServiceError, Unknown

@@ -1,7 +1,5 @@
 """The subcommands and options of `accordant copies`, and those that other commands share."""
 
-from __future__ import annotations
-
 from argparse import ArgumentParser
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Looking at a service on Raft or in a bucket, through a connection of its own."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 from collections.abc import Callable, Sequence
@@ -52,7 +50,7 @@ class OtherSource(Source):
         """Return what the URL leads to now."""
         try:
             return self.view(asyncio.run(self._identity(self._url)))
-        except (AccordantError, OSError):
+        except AccordantError, OSError:
             return Found.SILENT
 
     def look_at(self, address: Address, others: Sequence[Source]) -> View | Found:
@@ -70,7 +68,7 @@ class OtherSource(Source):
             return Found.ABSENT
         try:
             return asyncio.run(self._view_at(url))
-        except (AccordantError, OSError):
+        except AccordantError, OSError:
             return Found.SILENT
 
     def amend(self, own: Sighting, change: Change) -> None:

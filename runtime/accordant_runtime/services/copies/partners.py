@@ -5,8 +5,6 @@ only once it is known to be the original. So neither a copy nor a doubtful datab
 original's place in the records of the others. It gets a mark instead, which outlasts the evidence.
 """
 
-from __future__ import annotations
-
 import os
 import threading
 from collections.abc import Collection, Sequence

@@ -4,8 +4,6 @@ An incarnation is the server's start time, with the database and the schema. So 
 compared by reading alone, and the lag of a standby does not matter.
 """
 
-from __future__ import annotations
-
 import socket
 from collections.abc import Sequence
 from contextlib import closing
@@ -234,8 +232,8 @@ def _knock(address: Address) -> Found | None:
                 client.connect("\0" + path[1:] if path.startswith("@") else path)
         else:
             socket.create_connection((address.host, address.port), _KNOCK_SECONDS).close()
-    except (ConnectionRefusedError, FileNotFoundError):
+    except ConnectionRefusedError, FileNotFoundError:
         return Found.DOWN
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return Found.SILENT
     return None

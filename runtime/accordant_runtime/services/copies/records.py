@@ -4,8 +4,6 @@ A service keeps it in the entry `places` of `Identity.founding`, and atomic comm
 decisions. Earlier versions keep it without reading it. It has no password.
 """
 
-from __future__ import annotations
-
 import ipaddress
 import socket
 from collections.abc import Mapping

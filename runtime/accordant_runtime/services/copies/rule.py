@@ -4,8 +4,6 @@ Only a later timeline moves a record. What is found at the recorded address can 
 never stand in for it.
 """
 
-from __future__ import annotations
-
 from enum import Enum, IntEnum, auto
 
 

@@ -1,7 +1,5 @@
 """What the comparison needs of each kind of database, and how a service keeps its record."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Looking at a SQLite file. Its incarnation is its inode, which a mount keeps."""
 
-from __future__ import annotations
-
 import os
 import sqlite3
 import stat
@@ -47,9 +45,9 @@ class SQLiteSource(Source):
         try:
             path = Path(address.host).resolve(strict=True)
             return view_of_path("sqlite", path, self._identity(path))
-        except (FileNotFoundError, NotADirectoryError):
+        except FileNotFoundError, NotADirectoryError:
             return Found.ABSENT
-        except (OSError, RuntimeError, ValueError, sqlite3.Error, ServiceError):
+        except OSError, RuntimeError, ValueError, sqlite3.Error, ServiceError:
             return Found.LOCKED
 
     def amend(self, own: Sighting, change: Change) -> None:

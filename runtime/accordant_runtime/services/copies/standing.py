@@ -5,8 +5,6 @@ all recorded addresses are tried at once. A *twin* is another place with the sam
 writes.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass

@@ -5,8 +5,6 @@ without the locks, so even its new connections would take none, and could corrup
 fork waits for our open transactions, and closes the files. They are opened again at their next use.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager

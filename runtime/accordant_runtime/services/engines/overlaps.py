@@ -46,8 +46,6 @@ A transaction that locks the whole service overlaps no other, and needs none of 
 reads needs no footprint, and no lock, unless rule 2 can apply to it.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Set
 from dataclasses import dataclass, field

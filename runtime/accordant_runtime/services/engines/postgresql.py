@@ -18,8 +18,6 @@ meantime waits in the same way (`Marks.has_news`). The two are chained, so the s
 outside a transaction, which is when a pooler could give the client another one.
 """
 
-from __future__ import annotations
-
 import math
 import re
 import time
@@ -431,7 +429,7 @@ class _PostgreSQL:
     def run(self, statements: Sequence[Statement]) -> list[Result]:
         try:
             return self._run(self._link or self._connect(), statements)
-        except (Conflict, Violation):
+        except Conflict, Violation:
             raise
         except Exception as error:
             was_connected = self._link is not None

@@ -4,8 +4,6 @@ libpq takes the first host that accepts writes, which after a failover may be th
 has come back. So all hosts are asked at once, and the latest timeline decides.
 """
 
-from __future__ import annotations
-
 import os
 import time
 from collections.abc import Mapping

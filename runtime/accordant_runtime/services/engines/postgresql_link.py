@@ -4,8 +4,6 @@ It uses psycopg's interface to libpq. Unlike its cursors, that lets us stop wait
 that hangs. postgresql_script.py says why statements travel as they do.
 """
 
-from __future__ import annotations
-
 import json
 import math
 import selectors

@@ -21,8 +21,6 @@ If an earlier round trip has written, the block cannot undo that, and lets the e
 reads its statements from a setting too, or each combination would have its own statistics.
 """
 
-from __future__ import annotations
-
 import re
 import struct
 from collections.abc import Iterator, Mapping, Sequence, Set

@@ -4,8 +4,6 @@ Behind a pooler, each transaction may run in another session, which other client
 then relies on nothing that is set in a session, and leaves nothing there.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass

@@ -9,8 +9,6 @@ of those counts only when a transaction of our own has seen its effect, and has 
 committed. Standbys receive the write-ahead log in order, so they have the earlier commit too.
 """
 
-from __future__ import annotations
-
 import threading
 from contextlib import suppress
 from typing import Any, Final

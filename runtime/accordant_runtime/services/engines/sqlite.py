@@ -1,7 +1,5 @@
 """A service in an SQLite file, which any number of processes on one machine can share."""
 
-from __future__ import annotations
-
 import errno
 import json
 import re
@@ -293,7 +291,7 @@ class _SQLite:
             with self._guard.using():
                 if self._file is not None:
                     self._file.rollback()
-        except (sqlite3.Error, OSError):
+        except sqlite3.Error, OSError:
             self.close()
 
     def holds_locks(self) -> bool:

@@ -20,8 +20,6 @@ A process loses all its locks on a file when it closes any descriptor of it. So 
 an existing database or its `-shm` file. The log has no locks.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import sqlite3

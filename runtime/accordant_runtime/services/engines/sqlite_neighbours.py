@@ -4,8 +4,6 @@ A first start creates its file, so a missing file alone shows nothing. But if th
 a file that the path may have meant, a second, empty one would split the data.
 """
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Iterator
 from contextlib import suppress

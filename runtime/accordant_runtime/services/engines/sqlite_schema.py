@@ -7,8 +7,6 @@ trigger, every write to its table. The application may have such a library whate
 So indexes and triggers use only functions on text, and views use `json_tree`, which is allowed.
 """
 
-from __future__ import annotations
-
 import re
 from typing import Final
 

@@ -4,8 +4,6 @@ It is a B-tree whose nodes know how many entries are below them, and which of th
 rank. A node splits when it is full, and is removed when it is empty.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left, bisect_right
 from collections.abc import Iterator
 from typing import NamedTuple

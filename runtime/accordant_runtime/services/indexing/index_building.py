@@ -1,7 +1,5 @@
 """Brings a connection's indexes up to date in short transactions, between which other calls run."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Awaitable, Callable

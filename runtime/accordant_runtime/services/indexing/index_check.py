@@ -1,7 +1,5 @@
 """Compares the indexes in an SQL database with what its rows say, and builds them again."""
 
-from __future__ import annotations
-
 from collections import Counter
 from dataclasses import dataclass
 from typing import Any, cast

@@ -7,8 +7,6 @@ types and initial values of the variables that it reads, and on the values that 
 It builds records by position and reads them by name, so their fields count too.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import is_dataclass

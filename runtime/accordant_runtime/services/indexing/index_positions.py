@@ -4,8 +4,6 @@ They consist of hexadecimal digits, and none is the beginning of another of its 
 tuple's parts can be joined, and all texts that begin with one of them lie below it plus `END`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Any, Final, NamedTuple
 

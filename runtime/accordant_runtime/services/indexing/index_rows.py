@@ -10,8 +10,6 @@ The rows of the indexes have ids that begin with their name, and are of four kin
 - The stamp, which says for which tables they were built (index_upkeep.py).
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left, insort
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence

@@ -18,8 +18,6 @@ stamp of those entries, which every transaction that searches compares with the 
 differs, all indexes are dropped and built again.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from contextlib import suppress

@@ -17,8 +17,6 @@ The validator checks the description and the code against the contract of `Searc
 compiler/accordant/validation/indexing/searches.py states. Change both together.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from typing import Any, Final, Literal, NamedTuple, Protocol, TypeAlias

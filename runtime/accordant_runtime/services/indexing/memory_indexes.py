@@ -4,8 +4,6 @@ A search returns exactly what a scan does, also for a `pick`. So replicas with a
 stay equal, and an old log gives the same state.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from typing import Any

@@ -4,8 +4,6 @@ It only reads, so it needs neither the service's own tables nor an audit. A chec
 times, so a connection to a server is kept, with the mapping that was fitted on it.
 """
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable
 from contextlib import ExitStack, suppress

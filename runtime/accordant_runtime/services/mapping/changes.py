@@ -13,8 +13,6 @@ foreign key. For other tables, neither the order nor a state between two calls c
 writes are merged.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress

@@ -8,8 +8,6 @@ A field may also convert in SQL. Then the form is what that SQL takes and return
 after each write shows that the one undoes the other.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import replace

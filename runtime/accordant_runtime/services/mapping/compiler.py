@@ -3,8 +3,6 @@
 The values of a call are parameters, and so are those that a model adds, since they may be secret.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from functools import lru_cache
 from typing import Final, NamedTuple

@@ -17,8 +17,6 @@ a database. These things differ:
 A service that offers operations to other code takes locks in place of SERIALIZABLE (locking/).
 """
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Callable, Collection, Iterator, Sequence

@@ -6,8 +6,6 @@ holds up calls on other rows. PostgreSQL reports an occasional conflict between 
 share a page of an index, so a single conflict is no reason to keep locking.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 _CONFLICTS: Final = 2

@@ -1,7 +1,5 @@
 """Which of the spec's types fit which fields, and how their values correspond."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Mapping
 from datetime import UTC, datetime, timedelta

@@ -1,7 +1,5 @@
 """What the user writes to put a service into the application's database."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Any, Final, Literal, Self, TypeAlias, get_args
 
 if TYPE_CHECKING:

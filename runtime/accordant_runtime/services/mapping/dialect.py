@@ -1,7 +1,5 @@
 """What the mapping needs of a kind of database: its catalog, its SQL, and its form of values."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass
 from enum import Enum

@@ -9,8 +9,6 @@ Any other statement raises if it would set a mapped column of a row, or delete a
 The historical models of migrations are not guarded.
 """
 
-from __future__ import annotations
-
 import json
 import sys
 from collections.abc import Callable, Collection, Iterable

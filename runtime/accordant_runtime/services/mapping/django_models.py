@@ -1,7 +1,5 @@
 """The models of Django, as a `Library`."""
 
-from __future__ import annotations
-
 import datetime
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence, Set
 from contextlib import contextmanager

@@ -5,8 +5,6 @@ manager of the application's, no parent and no ordering, and it names the table'
 the real fields is put into its expressions.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Sequence
 from functools import partial
 from importlib import import_module

@@ -5,8 +5,6 @@ service's own table. The first start compares that with the rows as they are the
 A further tenant that shares this table has a row of its own there, which also records its start.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from hashlib import sha256

@@ -1,7 +1,5 @@
 """Fits the user's declaration to the spec and to the database, or says what to change."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping, Sequence, Set
 from contextlib import contextmanager, suppress
 from dataclasses import replace

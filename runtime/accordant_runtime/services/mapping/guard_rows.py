@@ -1,7 +1,5 @@
 """Finds the table whose rows guard the groups of a mapped one. locking/row_locks.py locks them."""
 
-from __future__ import annotations
-
 from accordant_runtime.services.declaration import Declaration
 from accordant_runtime.services.mapping.dialect import quoted
 from accordant_runtime.services.mapping.layout import Guard, MappedTable

@@ -6,8 +6,6 @@ element or a value exactly if the row exists. For any other, a missing row has t
 row with NULL in its key belongs to no variable; null_keys.py sees that this is intended.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from enum import Enum

@@ -1,7 +1,5 @@
 """What the mapping needs of the user's library."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping
 from contextlib import AbstractContextManager
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """What the mapping needs to know of a model. A `Library` provides it."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass
 from enum import Enum

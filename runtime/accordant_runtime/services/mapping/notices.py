@@ -1,7 +1,5 @@
 """What a node logs about mapped tables when it starts: whole reads, and impossible inserts."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any, Final
 

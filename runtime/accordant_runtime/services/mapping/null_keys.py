@@ -4,8 +4,6 @@ That may be meant, as for a set of the codes that some users have. But a sum ove
 rows have no key is simply wrong. Only the user knows which it is, and says so by `skip_null_keys`.
 """
 
-from __future__ import annotations
-
 from functools import reduce
 
 from accordant_runtime.services.mapping.layout import MappedTable, Variable

@@ -4,8 +4,6 @@ An operation draws one with `fresh`, and then inserts a row with it like any oth
 be inserted into such a table: its sequence would later give that number to the application.
 """
 
-from __future__ import annotations
-
 import re
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Mapping, Sequence

@@ -5,8 +5,6 @@ for a database that has those tables already. The identity is in one of them, so
 version, and a flush takes the service back to before its first start.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from functools import partial
 from importlib import import_module

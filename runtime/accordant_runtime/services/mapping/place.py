@@ -1,7 +1,5 @@
 """Opens or reads a `Tables`: finds its library, its database, and the dialect of that."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

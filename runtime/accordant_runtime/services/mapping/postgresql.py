@@ -7,8 +7,6 @@ no row that it has refused. The library's statements are on one row, so the bloc
 On the caller's connection, a loop of their own does that.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Callable, Collection, Mapping, Sequence

@@ -1,7 +1,5 @@
 """The queries of a mapped table. Their text has the names of columns, and no value of a call."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import islice, product
 from typing import Any, Final

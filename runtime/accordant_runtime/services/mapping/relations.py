@@ -9,8 +9,6 @@ be accepted too, if it names a mapped table.
 Columns are compared without case, as SQLite does. In PostgreSQL that can only refuse more.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Iterator, Sequence
 from functools import cache

@@ -1,7 +1,5 @@
 """What the user writes to put one variable into a table. fitting.py checks it."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import KW_ONLY, dataclass

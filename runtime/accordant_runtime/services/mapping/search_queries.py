@@ -5,8 +5,6 @@ and key, and a query that bounds these. symbolic.py runs that very method. Each 
 which the row matches becomes a query with the path's tests, in the order of the path's key.
 """
 
-from __future__ import annotations
-
 import operator
 from collections.abc import Iterator, Mapping, Sequence
 from functools import reduce

@@ -10,8 +10,6 @@ If SQL cannot make all tests of a search, or the code wants all matching rows, a
 read (selections.py), and that method tests each.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from itertools import islice, takewhile
@@ -97,7 +95,7 @@ class MappedSearcher:
             if numbers <= self._translators.keys():
                 self.found = self._answer(kind, wanted, summand)
                 return True
-        except (Failure, MemoryError, RecursionError):
+        except Failure, MemoryError, RecursionError:
             raise
         except Exception:  # a scan may not evaluate what has raised, and needs no SQL
             return False

@@ -6,8 +6,6 @@ searched first. For `orders[lines[l].order].customer = c`, one query finds the c
 and another their lines.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterable, Sequence
 from typing import Final, TypeAlias
 

@@ -6,8 +6,6 @@ psycopg's interface to libpq. If the library uses another driver, psycopg connec
 is refused unless it has the same server, user and TLS.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import ssl

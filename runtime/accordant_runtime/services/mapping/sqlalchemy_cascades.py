@@ -4,8 +4,6 @@ Only the foreign keys that the models declare are followed. SQLAlchemy sends no 
 actions, so the write guard would not see them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator
 from contextlib import suppress
 from importlib import import_module

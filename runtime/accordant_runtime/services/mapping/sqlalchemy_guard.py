@@ -3,8 +3,6 @@
 A flush writes only the columns that were changed, so a stale object does no harm by itself.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from importlib import import_module
 from typing import Any, Final

@@ -5,8 +5,6 @@ default of the real column is applied only where a statement needs its SQL, sinc
 been converted already.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from importlib import import_module
 from typing import Any, Final, assert_never

@@ -1,7 +1,5 @@
 """The tables and declarative classes of SQLAlchemy, as a `Library`."""
 
-from __future__ import annotations
-
 import asyncio
 import dataclasses
 import enum

@@ -8,8 +8,6 @@ So only the forms that the library writes are read. A decimal is a float, which 
 code adds to it. It is read if it is very near a decimal, and compared with the midpoints between.
 """
 
-from __future__ import annotations
-
 import math
 import re
 from collections.abc import Collection, Sequence

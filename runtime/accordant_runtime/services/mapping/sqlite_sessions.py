@@ -1,7 +1,5 @@
 """Connections to SQLite that the application's library opens, with its functions and pragmas."""
 
-from __future__ import annotations
-
 import sqlite3
 from collections.abc import Callable
 from contextlib import ExitStack, suppress

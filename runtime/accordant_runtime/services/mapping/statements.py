@@ -7,8 +7,6 @@ These are tuples, so that a query is its own key in a cache. No two of the expre
 length, so they are never equal.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from typing import Final, NamedTuple, Protocol, TypeAlias
 

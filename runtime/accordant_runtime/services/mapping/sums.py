@@ -10,8 +10,6 @@ count, there is no total, and the code reads those rows. It also does so if SQL 
 summand, such as a product of columns or an entry of another table.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from decimal import Decimal
 from functools import reduce
@@ -67,7 +65,7 @@ def total(
                 count, *others = _aggregates(table, where, own, value)
                 counts.append(count)
                 sums += others
-    except (Failure, MemoryError, RecursionError):
+    except Failure, MemoryError, RecursionError:
         raise
     except Exception:  # the code may do anything with a stand-in
         return None

@@ -14,8 +14,6 @@ Where SQL could not do exactly what the code does, the run takes both answers to
 least those rows. A stand-in raises `TypeError` for anything else.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
 from typing import Any, Final, NamedTuple, NoReturn, TypeAlias, TypeVar
 

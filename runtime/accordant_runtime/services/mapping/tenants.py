@@ -6,8 +6,6 @@ table, or moved the variable. The record omits the schema of the service's own t
 can be renamed or cloned as a whole.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping
 from typing import Final

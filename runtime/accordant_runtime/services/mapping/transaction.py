@@ -4,8 +4,6 @@ A row is decoded only when an operation needs it. So one that does not fit the s
 that use it, and no others.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict, deque
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from contextlib import suppress

@@ -7,8 +7,6 @@ An added field is harmless if a new row gets its default. The proof shows that t
 reads, changes or deletes a row with another value there.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping
 from contextlib import suppress

@@ -5,8 +5,6 @@ Everything else here serves only for messages at the start: a call that does mor
 is still run, or refused, by the rules for every call.
 """
 
-from __future__ import annotations
-
 import ast
 from collections import defaultdict
 from collections.abc import Iterator, Mapping
@@ -83,7 +81,7 @@ def _source(declaration: Declaration) -> ast.Module:
         text = Path(vars(module).get("__file__") or "").read_text("utf-8")
         if f'\nSPEC_SHA256: Final = "{module.SPEC_SHA256}"' in text:
             return ast.parse(text)
-    except (OSError, ValueError, SyntaxError):
+    except OSError, ValueError, SyntaxError:
         pass
     raise Misfit(
         "the source of the generated module is missing, or has changed since it was imported; "

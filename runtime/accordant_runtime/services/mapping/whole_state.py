@@ -1,7 +1,5 @@
 """Reads all rows of the mapped variables. Only their decoded values stay in memory."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 

@@ -4,8 +4,6 @@ The proof covers only operations, and an object that was loaded before a call wo
 django_guard.py and sqlalchemy_guard.py intercept the statements. Rows can still be created.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable
 from contextlib import suppress
 from dataclasses import dataclass

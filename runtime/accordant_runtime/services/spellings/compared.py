@@ -1,7 +1,5 @@
 """Which opaque types a role compares, and where their payloads are in other values."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from hashlib import sha256
 from typing import Any, NamedTuple, TypeAlias

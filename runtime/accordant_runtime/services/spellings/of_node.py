@@ -1,7 +1,5 @@
 """Gives what arrives at a node the spellings that its state has."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from typing import Any, Final
 

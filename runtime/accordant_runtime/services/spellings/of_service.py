@@ -8,8 +8,6 @@ Rows that releases up to 0.6.0 stored are not in the register. So a node enters 
 before its first offer. For a large state it leaves a mark, which spares later nodes that scan.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Callable
 from hashlib import sha256

@@ -1,7 +1,5 @@
 """Splits a packed payload into its value and its spelling, without decoding the user's classes."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Mapping
 from datetime import UTC, date, datetime, time, timedelta, timezone
@@ -65,7 +63,7 @@ def split(packed: Any) -> Split | None:
     try:
         tree, texts = _replaced(decode(packed[len(PREFIX) :]), lambda code, t: _VALUES[code](t))
         return Split(encode(tree), " ".join(texts)) if texts else None
-    except (msgspec.DecodeError, ValueError, TypeError, ArithmeticError, RecursionError):
+    except msgspec.DecodeError, ValueError, TypeError, ArithmeticError, RecursionError:
         return None  # as in `unpack`, a bad value never stops a node
 
 
@@ -85,7 +83,7 @@ def canonical(packed: Any) -> Any:
         return packed
     try:
         return PREFIX + encode(_replaced(decode(packed[len(PREFIX) :]), _canonical_text)[0])
-    except (msgspec.DecodeError, ValueError, TypeError, ArithmeticError, RecursionError):
+    except msgspec.DecodeError, ValueError, TypeError, ArithmeticError, RecursionError:
         return packed
 
 

@@ -4,8 +4,6 @@ A key can be an argument, a field of a record in one, or a tuple of these. A wro
 a row in vain.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 from accordant_runtime.calls import Values

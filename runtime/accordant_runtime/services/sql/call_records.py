@@ -30,8 +30,6 @@ If the identity has `indexes`, the id begins with `~~~` and the transaction's mo
 the order.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from collections import defaultdict
 from collections.abc import Sequence

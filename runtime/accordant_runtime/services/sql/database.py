@@ -18,8 +18,6 @@ back, index_upkeep.py keeps the indexes right, and call_records.py keeps the cal
 mapping/connection.py extends all this to variables in the application's tables.
 """
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections import Counter, defaultdict

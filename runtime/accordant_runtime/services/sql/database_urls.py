@@ -6,8 +6,6 @@ A PostgreSQL URL is read as SQLAlchemy reads it if it names a driver, and otherw
 SQLAlchemy's `host=a:5432` and `host=a&host=b` always apply, since its URLs need not name a driver.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Collection, Iterable, Mapping, Sequence

@@ -10,8 +10,6 @@ did not keep that rule, and its databases are recognized by the missing entries.
 adds them, after checking that no row has a wrong id. Until then the previous one is refused.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from itertools import chain
 from typing import Final
@@ -98,7 +96,7 @@ def _check_table(database: Database, declaration: Declaration, table: Table) -> 
     for stored, key, _ in chain.from_iterable(pages(database, table.name, _PAGE)):
         try:
             right = table.id(table.decode_keys(key))
-        except (CodecError, ValueError):
+        except CodecError, ValueError:
             continue  # the call that reads this row reports it
         if right != stored:
             raise ServiceError(

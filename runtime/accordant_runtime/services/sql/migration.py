@@ -5,8 +5,6 @@ rows are computed, the transaction keeps sending statements. So the server does 
 but still ends that of a node which is paused.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping
 from functools import partial
 from itertools import islice

@@ -4,8 +4,6 @@ A call must run at most once. So a transaction is repeated only after `NotCommit
 is the only function that sends a commit with writes.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass

@@ -14,8 +14,6 @@ The marks of writers that have long been silent are deleted. The row `_FORGOTTEN
 highest of them, and a missing mark counts as that high.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Mapping
 from contextlib import suppress

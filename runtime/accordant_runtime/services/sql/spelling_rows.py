@@ -1,7 +1,5 @@
 """The register of spellings (spellings/of_service.py), as rows of a service's own table."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from typing import Final, cast
 

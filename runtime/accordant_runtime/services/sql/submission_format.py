@@ -4,8 +4,6 @@ Rows outlive versions of a spec. A field that a row lacks gets its declared defa
 this version lacks is an error, since a newer one has written it and should run it.
 """
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

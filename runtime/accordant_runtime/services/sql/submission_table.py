@@ -17,8 +17,6 @@ Beside mapped tables, the application's migration creates it (mapping/own_models
 the same for every database, so the first node rebuilds that table with an instance and defaults.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field

@@ -7,8 +7,6 @@ use, and therefore the format 3.
 See docs/reference/runtime/databases.md.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from typing import NamedTuple
 

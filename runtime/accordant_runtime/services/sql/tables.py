@@ -44,8 +44,6 @@ The service's own table, such as `job_queue__database`, has these rows:
 - `identity`: a JSON object that every kind of place stores (stored_identity.py).
 """
 
-from __future__ import annotations
-
 import dataclasses
 import json
 import re

@@ -5,8 +5,6 @@ speed. A row that cannot be decoded may be a newer version's, so it is an error 
 operation needs it. Writes are collected, and sent with the commit.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import lru_cache

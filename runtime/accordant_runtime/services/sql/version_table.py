@@ -4,8 +4,6 @@ It is named like `shop__payments___versions`, and has the text columns `id` and 
 has the label of the service or of a group, and its identity (stored_identity.py).
 """
 
-from __future__ import annotations
-
 from contextlib import closing
 from pathlib import Path
 from typing import Final

@@ -8,8 +8,6 @@ Every write evaluates the expressions of an index. So those of `for_index` must 
 even of another version of the spec, and must have the same value in every version of the database.
 """
 
-from __future__ import annotations
-
 from base64 import b64encode
 from collections.abc import Callable, Sequence
 from string import ascii_lowercase, ascii_uppercase, digits

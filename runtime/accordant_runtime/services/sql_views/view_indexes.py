@@ -4,8 +4,6 @@ The database keeps them right, whoever writes, and no node reads one. A name has
 index's definition. Building one holds up all writes, so a node leaves large tables to a person.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Final, NamedTuple
 

@@ -21,8 +21,6 @@ SQL text cannot hold NUL or a surrogate, so these read as `\\u0000` and `\\ud800
 See docs/reference/runtime/databases.md.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from itertools import takewhile
 from typing import Any, Final, NamedTuple

@@ -6,8 +6,6 @@ Each view has a mark with the digest of its query, and one without a mark is nev
 Their indexes (view_indexes.py) change with them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from contextlib import suppress
 from functools import partial

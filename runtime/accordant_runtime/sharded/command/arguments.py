@@ -1,7 +1,5 @@
 """The store's options and commands, as they are written."""
 
-from __future__ import annotations
-
 import json
 from argparse import SUPPRESS, ArgumentParser, ArgumentTypeError
 from collections.abc import Callable
@@ -46,7 +44,7 @@ def _value(text: str) -> object:
         return int(text)
     try:
         return json.loads(text, parse_float=_exact)
-    except (ValueError, ArithmeticError, RecursionError):
+    except ValueError, ArithmeticError, RecursionError:
         raise ArgumentTypeError(
             f"{text!r:.60} is neither an integer nor JSON; write a string as '\"text\"'"
         ) from None

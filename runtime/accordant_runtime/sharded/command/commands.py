@@ -1,7 +1,5 @@
 """What each command asks of the store, and what it prints."""
 
-from __future__ import annotations
-
 import json
 import sys
 from argparse import Namespace

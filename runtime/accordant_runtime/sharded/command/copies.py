@@ -1,7 +1,5 @@
 """The store's commands for copies, and the question that others ask if the origin is unclear."""
 
-from __future__ import annotations
-
 from argparse import Namespace
 from collections.abc import Sequence
 

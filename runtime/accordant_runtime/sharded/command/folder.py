@@ -1,7 +1,5 @@
 """A store that is named by a folder with a layout file."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from pathlib import Path
 

@@ -4,8 +4,6 @@ The directory has the list of groups. The one here is a copy, which counts only 
 spec's first version, and only once.
 """
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from typing import Annotated, Final

@@ -5,8 +5,6 @@ spaces and quotes. One that is a JSON array or object may have spaces. Any other
 as in `CORP\\ada` and `O'Brien`, but is refused if it looks as if it had been escaped for a shell.
 """
 
-from __future__ import annotations
-
 import asyncio
 import codecs
 import json

@@ -1,7 +1,5 @@
 """Running one command of the store, or a batch of them, and reporting its errors."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import sys

@@ -1,7 +1,5 @@
 """The case that the usual argument leaves open, as formulas of the spec."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator
 

@@ -1,7 +1,5 @@
 """The steps that the usual argument may have."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from itertools import chain, combinations, combinations_with_replacement, permutations, product
 from typing import Literal

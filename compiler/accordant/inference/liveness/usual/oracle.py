@@ -5,8 +5,6 @@ hypothesis is made once for all questions, and a core names the steps that were 
 answer can only lead to a proof that the prover then rejects.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from functools import cached_property
 from typing import Final, NamedTuple

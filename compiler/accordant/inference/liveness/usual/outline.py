@@ -1,7 +1,5 @@
 """Guesses as the steps of a proof: as terms of the model, and as the text of a spec."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import partial
 

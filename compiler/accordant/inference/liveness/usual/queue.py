@@ -1,7 +1,5 @@
 """What the services of a model do with the items that a claim is about."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence, Set
 from itertools import product

@@ -6,8 +6,6 @@ may stay for good, and tries the other guesses again in each case. The proof has
 cores of the contradictions.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence, Set
 from itertools import chain, count
 from typing import NamedTuple

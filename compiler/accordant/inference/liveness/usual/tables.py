@@ -1,7 +1,5 @@
 """Tables with a function for each column, in which form steps are guessed, and the way back."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Sequence
 
 from accordant.model.clocks import rounded

@@ -1,7 +1,5 @@
 """The places at which tasks wait, and the items that they hold there."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """Clocks for a model that has none, so that its timers can fire within their declared delays."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from accordant.finite.steps.priority import event_inputs

@@ -1,7 +1,5 @@
 """The events of a model, each with its handlers, and what a claim's tail has to remember."""
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Iterator, Mapping
 from dataclasses import dataclass
 from itertools import product

@@ -5,8 +5,6 @@ only an imitation, which leaves out the moves that are impossible. No verdict de
 it is: the result is an execution of the model in any case.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Hashable, Iterable, Iterator, Mapping
 from random import Random

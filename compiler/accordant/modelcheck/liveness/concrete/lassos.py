@@ -6,8 +6,6 @@ is still owed, `recurrence` decides.
 The reported loop is an excerpt of the execution that `recurrence` has shown to exist.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Hashable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace

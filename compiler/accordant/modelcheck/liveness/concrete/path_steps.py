@@ -1,7 +1,5 @@
 """Takes a step of a concrete run on a `Path`, to learn in which other states it is possible."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 
 from accordant.finite.steps.priority import enabling, event_inputs

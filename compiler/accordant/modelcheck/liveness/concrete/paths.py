@@ -10,8 +10,6 @@ Nothing here depends on the size of a type that an execution can exhaust. A vari
 gets its values from rows, equations or bounds. If there are none, `Unsuited` is raised.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import lru_cache

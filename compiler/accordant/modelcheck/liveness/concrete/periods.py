@@ -9,8 +9,6 @@ between them can be taken again for ever. That execution is stable and fair for 
 `recurrence` gives. Races and fair questions need several outcomes, so they are left to it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Hashable
 from contextlib import suppress
 from typing import Final

@@ -44,8 +44,6 @@ next timer fires, or for a millisecond if none runs, and take that timer's round
 - A variable that the shape lacks is read by no step, or has only messages that have arrived.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace

@@ -7,8 +7,6 @@ A *round* is a timeout or a request, and everything that follows at the same ins
 network: calls, messages, and the timers that it arms without a delay.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from copy import copy
 from dataclasses import dataclass, replace

@@ -5,8 +5,6 @@ timer that is not idle, so heartbeats stay punctual while polls are skipped. If 
 jumps past every stored deadline. Timers are late here, so this only proposes candidates.
 """
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Iterator, Sequence
 from typing import NamedTuple, cast
 

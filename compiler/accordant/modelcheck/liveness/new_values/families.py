@@ -1,7 +1,5 @@
 """The values of a labelled model that an execution can use up, and how to rename them."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cache

@@ -19,8 +19,6 @@ too large is searched once more without faults, since starvation seldom needs an
 Needed by `POOL` in tests/modelcheck/test_new_values.py.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import suppress

@@ -16,8 +16,6 @@ reads them, it changes nothing: the graph then has every execution in which the 
 yet retired fit into the instance.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property

@@ -13,8 +13,6 @@ as the literal says. Other sums can count leftovers without limit, and arithmeti
 an integer has come; with these the cycle stays `DOUBTFUL`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from enum import Enum, auto

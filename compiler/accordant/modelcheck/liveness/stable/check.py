@@ -10,8 +10,6 @@ lacks a value has none of the stable executions that follow it, and is left open
 Needed by benchmarks/broken/prevote_deadlock.accord.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import replace as changed
 from functools import cache

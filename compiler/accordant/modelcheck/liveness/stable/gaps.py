@@ -9,8 +9,6 @@ what remains. The two have the same executions, up to renumbering, until one ent
 a step is treated like one that the instance lacks a value for.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from functools import cache

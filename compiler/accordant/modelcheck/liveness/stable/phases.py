@@ -21,8 +21,6 @@ deliveries, unless a formula reads them, and are cleared at its end. They are th
 and so is what is left of a `budget` of crashes and duplicates.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterator, Sequence
 from dataclasses import replace as changed
 from itertools import combinations, combinations_with_replacement, pairwise

@@ -14,8 +14,6 @@ its timers. Only the cycle has to be feasible, and zones are needed only where t
 without them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cache, cached_property

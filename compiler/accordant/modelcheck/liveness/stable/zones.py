@@ -7,8 +7,6 @@ many zones and nothing is approximated. All bounds are integers and inclusive. S
 an infinite sequence is feasible, it is with integer times, and by König's lemma so is the whole.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from functools import lru_cache
 from typing import TypeAlias

@@ -1,7 +1,5 @@
 """The awaits of a spec, what formulas call their locals, and the insertion of outlines at them."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass

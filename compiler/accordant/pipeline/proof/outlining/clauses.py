@@ -1,7 +1,5 @@
 """The text of an inferred invariant as a list of clauses, and such a list as text."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace

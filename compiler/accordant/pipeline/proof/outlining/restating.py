@@ -10,8 +10,6 @@
 An outline also claims its formula at the later awaits of its block, so it may be false.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace

@@ -1,7 +1,5 @@
 """Choosing the clauses of inferred invariants that outlines and derived lemmas can replace."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator, Sequence, Set
 from dataclasses import dataclass, replace
 from typing import Final

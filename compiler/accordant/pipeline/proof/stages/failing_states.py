@@ -4,8 +4,6 @@ The state before such a step says which further candidates are worth a try: one 
 cannot exclude the step. Once none is left that could, the step is shown, since it is the answer.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence, Set
 from contextlib import suppress
 from typing import TYPE_CHECKING, Final

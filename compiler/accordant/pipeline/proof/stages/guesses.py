@@ -3,8 +3,6 @@
 A guess counts only if it proves every property. One that fails leaves no trace in the report.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from accordant.diagnostics import SpecError
@@ -116,7 +114,7 @@ def _inferred(state: SpecState, lemmas: Sequence[Declaration]) -> Guess | None:
         return None
     try:
         model = extended(state.one, lemmas).model
-    except (SpecError, ValueError):
+    except SpecError, ValueError:
         return None
     if not _has_true_facts(state, model, lemmas):
         return None

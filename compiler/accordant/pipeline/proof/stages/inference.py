@@ -1,7 +1,5 @@
 """The last engines: missing quorum facts, inference, and the liveness claims that have waited."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Sequence
 from dataclasses import replace
@@ -144,7 +142,7 @@ def compiling(one: Compiled, found: Found) -> Found:
     try:
         if found.invariants:
             extended(one, found.invariants)
-    except (SpecError, ValueError):
+    except SpecError, ValueError:
         reason = "the spec cannot state the lemmas that were found"
         return replace(
             found,

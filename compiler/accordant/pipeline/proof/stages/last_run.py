@@ -4,8 +4,6 @@ They are only hints: the edited spec is compiled with them and verified like any
 obligations that failed are kept too. They are the likeliest to fail again, so they come first.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """The stages of `infer`, which ends with invariants and searches for no bug."""
 
-from __future__ import annotations
-
 import dataclasses
 import os
 from collections.abc import Sequence

@@ -4,8 +4,6 @@ Derived and inferred lemmas are added to the spec's model, which is then verifie
 so no stage that finds them is trusted.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import Final

@@ -10,8 +10,6 @@ trusted. Linearizability is proved by its linearization points in the same way, 
 checked. If the composition has payloads, all but inference is first tried with opaque ones.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence, Set
 from contextlib import suppress
 from dataclasses import dataclass, replace

@@ -4,8 +4,6 @@ A false invariant can hide a false claim: each step preserves the claim if the i
 no failing step shows in which instances to search. Without the unproved invariants, one does.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 

@@ -8,8 +8,6 @@ Leaving out an engine can only leave a claim undecided. Whatever one finds is a 
 verdict comes from `decide_claims`, from `Houdini` on the whole model, or from a replayed execution.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, nullcontext

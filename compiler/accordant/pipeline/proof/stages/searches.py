@@ -1,7 +1,5 @@
 """The engines that look for bugs: those of scenarios, livelocks, and the search by itself."""
 
-from __future__ import annotations
-
 import math
 from dataclasses import replace
 from typing import Final

@@ -4,8 +4,6 @@ The first candidates suffice for most proofs. If a claim fails with them, the se
 with the further ones in reserve; see `on_demand`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping, Sequence, Set
 from contextlib import suppress
 from dataclasses import dataclass, field, replace

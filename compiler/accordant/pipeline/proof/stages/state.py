@@ -1,7 +1,5 @@
 """The state of one spec's proof: its claims and lemmas, as all engines read and change them."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace

@@ -1,7 +1,5 @@
 """The stages that need no inference: the written proof, derived lemmas, and the verdicts."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 

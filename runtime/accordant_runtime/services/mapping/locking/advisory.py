@@ -16,8 +16,6 @@ with `awaiting`, which keeps no lock (plan.py).
 Settings of the transaction list what it has in both forms. A rollback restores them with the locks.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping, Sequence
 from typing import Final, NamedTuple, TypeAlias

@@ -4,8 +4,6 @@ Nothing here ends the caller's transaction, or changes how it runs. So a deferre
 checked by the caller's commit.
 """
 
-from __future__ import annotations
-
 import re
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Collection, Hashable, Iterator, Mapping, Sequence

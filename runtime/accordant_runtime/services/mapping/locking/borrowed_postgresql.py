@@ -3,8 +3,6 @@
 Drivers differ in how they send and return values, so those travel as text, as for a node.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator, Mapping, Sequence
 from decimal import Decimal

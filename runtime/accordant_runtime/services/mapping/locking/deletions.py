@@ -4,8 +4,6 @@ The database does so itself, unless the foreign key is deferred, as Django's are
 transaction would then fail at its commit.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterator, Sequence
 from typing import NamedTuple
 

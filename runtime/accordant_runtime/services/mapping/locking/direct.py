@@ -6,8 +6,6 @@ that differs, the worker starts the service as a node would, but in the caller's
 what the first call in a test records goes with the test.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Hashable, Iterator, Mapping, Sequence
 from concurrent.futures import Future

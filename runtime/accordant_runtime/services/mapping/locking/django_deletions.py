@@ -4,8 +4,6 @@ Only the operation may change a mapped table. So a mapped row that refers to a d
 alone, and the call is refused unless the operation has seen to that row itself.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 from importlib import import_module
 from typing import Any, Final

@@ -1,7 +1,5 @@
 """The connection of Django that the present thread has."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Callable, Collection, Hashable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress

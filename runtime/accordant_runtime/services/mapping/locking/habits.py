@@ -3,8 +3,6 @@
 A wrong guess locks too much or costs a restart, and changes no result.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from itertools import product

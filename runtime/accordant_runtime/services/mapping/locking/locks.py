@@ -15,8 +15,6 @@ A lock's number is a hash of 64 bits. Two names with one number would only wait 
 no number that the application has chosen is likely to be among ours. advisory.py takes the locks.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass

@@ -33,8 +33,6 @@ An earlier call leaves its transaction with a shared lock on the service's own t
 transactions deadlock if both need the whole service, even if they have no row in common.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable
 from typing import Any, Final, NamedTuple, TypeAlias

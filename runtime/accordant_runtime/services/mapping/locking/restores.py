@@ -9,8 +9,6 @@ raise the sum again, and so can hide the loss from one that was idle meanwhile.
 A node's marks (sql/restore_marks.py) would not do: they are written for a connection that is kept.
 """
 
-from __future__ import annotations
-
 from typing import Final
 from uuid import uuid4
 

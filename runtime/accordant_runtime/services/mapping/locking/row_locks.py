@@ -4,8 +4,6 @@ A table that guards others precedes them, as in code that is written by hand. Ot
 the order of their names. One statement waits for all planned rows of a table, sorted by their key.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from contextlib import suppress
 from typing import Any, Final, NamedTuple, TypeAlias

@@ -7,8 +7,6 @@ commit. It then takes the locks of transaction.py.
 The service keeps no indexes of ours: all writers would wait for each other at their entries.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Collection, Iterator, Sequence
 from functools import cached_property

@@ -5,8 +5,6 @@ commit only what follows. Nor has it an event after the commit of a connection. 
 `do_commit` is wrapped.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from functools import partial

@@ -3,8 +3,6 @@
 An asynchronous one is used through its `run_sync`, which gives the synchronous object behind it.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Collection, Hashable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress

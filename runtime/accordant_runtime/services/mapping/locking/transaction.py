@@ -8,8 +8,6 @@ only keeps out other code. So calls exclude each other even if their mappings na
 Only `take` and `take_quietly` wait. All else raises `Busy`; see plan.py.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
