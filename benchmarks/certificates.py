@@ -17,15 +17,13 @@ from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 import accordant
 from accordant.frontend import compile_file
 
-_T = TypeVar("_T")
 
-
-def timed(work: Callable[[], _T]) -> tuple[_T, float]:
+def timed[T](work: Callable[[], T]) -> tuple[T, float]:
     """Return the result of a call and its processor time, with that of the solver's process."""
     start = sum(os.times()[:4])
     return work(), max(0.01, sum(os.times()[:4]) - start)

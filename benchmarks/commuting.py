@@ -20,7 +20,6 @@ from collections import deque
 from collections.abc import Collection, Hashable, Mapping
 from dataclasses import dataclass
 from pathlib import Path
-from typing import TypeAlias
 
 from accordant.finite.steps.priority import HandlerPriority
 from accordant.finite.steps.successors import machine
@@ -28,12 +27,13 @@ from accordant.finite.structure import Structure, Value
 from accordant.frontend import compile_file
 from accordant.model.system import Action, Model, Property
 from accordant.model.term import Symbol, Var, conjunction, conjuncts, symbols_of
-from accordant.modelcheck.explicit.sample import instance
 from accordant.modelcheck.replay import chosen
 from accordant.native.engine import Engine, Limits
 from accordant.native.source import write
 from accordant.native.symmetry import symmetric_sorts
 from msgspec.structs import replace
+
+from benchmarks.sample_instance import instance
 
 SPECS = Path(__file__).parents[1] / "specs"
 INSTANCES: tuple[tuple[str, Mapping[str, int]], ...] = (
@@ -46,7 +46,7 @@ INSTANCES: tuple[tuple[str, Mapping[str, int]], ...] = (
 RECORDS = ("sent.", "requested.", "output.")
 """What only grows, so that it is no matter who adds to it first."""
 
-Label: TypeAlias = Hashable
+type Label = Hashable
 
 
 @dataclass(frozen=True, slots=True)

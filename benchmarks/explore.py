@@ -13,12 +13,12 @@ from collections.abc import Mapping
 from pathlib import Path
 
 from accordant.frontend import compile_file
-from accordant.modelcheck.explicit.sample import instance
 from accordant.native.engine import Engine, Limits, Stop
 from accordant.native.source import write
 from accordant.native.symmetry import symmetric_sorts
 
 from benchmarks.rivals.tools import run_tlc
+from benchmarks.sample_instance import instance
 
 ROOT = Path(__file__).parents[1]
 INSTANCES: tuple[tuple[str, Mapping[str, int]], ...] = (

@@ -16,14 +16,14 @@ from pathlib import Path
 from random import Random
 from statistics import median
 from time import process_time
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 from accordant_runtime import Converted, Rows, operations
 from accordant_runtime.load import load
 
 from tests.servers.postgresql import PostgreSQL
 
-Sides: TypeAlias = tuple[Callable[[], object], Callable[[], object]]
+type Sides = tuple[Callable[[], object], Callable[[], object]]
 """The next call by hand, and the next one as an operation."""
 
 support: Final[Any] = import_module("tests.services.mapped.support")

@@ -13,14 +13,14 @@ from importlib import import_module
 from random import Random
 from statistics import median
 from time import perf_counter
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 from uuid import uuid4
 
 from accordant_runtime import operations
 
 from tests.servers.postgresql import PostgreSQL
 
-Move: TypeAlias = Callable[[str, str, str, int], bool]
+type Move = Callable[[str, str, str, int], bool]
 
 ROWS: Final = 10_000
 LOADS: Final = ((1, ROWS), (4, ROWS), (4, 2))

@@ -20,7 +20,7 @@ from random import Random
 from statistics import median
 from tempfile import TemporaryDirectory
 from time import perf_counter
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 from uuid import uuid4
 
 from accordant_runtime import Converted, Rows, Tables, operations
@@ -29,7 +29,7 @@ from tests.servers.postgresql import PostgreSQL
 
 _support: Final[Any] = import_module("tests.services.mapped.support")
 
-Transfer: TypeAlias = Callable[[int, int], bool]
+type Transfer = Callable[[int, int], bool]
 
 SIZES: Final = ((4_000, 10), (400_000, 1_000), (400_000, 10))
 """The numbers of entries and of accounts."""

@@ -32,7 +32,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from concurrent.futures import ProcessPoolExecutor
 from dataclasses import asdict, dataclass, replace
 from pathlib import Path
-from typing import Generic, Literal, TypeAlias, TypeVar
+from typing import Literal
 
 from accordant.cache import Cache
 from accordant.diagnostics import Diagnostics, Source, Span, SpecError
@@ -56,11 +56,9 @@ from msgspec import structs
 EXPLANATIONS = Path(__file__).with_suffix(".toml")
 MISTAKE = 2
 
-T = TypeVar("T")
-U = TypeVar("U")
-Statements: TypeAlias = tuple[syntax.Statement, ...]
+type Statements = tuple[syntax.Statement, ...]
 
-Kind: TypeAlias = Literal[
+type Kind = Literal[
     "guard",
     "conjunct",
     "require",
@@ -71,7 +69,7 @@ Kind: TypeAlias = Literal[
     "invariant",
     "fact",
 ]
-Result: TypeAlias = Literal[
+type Result = Literal[
     "input mistake", "refuted", "hollow", "not proved", "unknown", "needed", "still proved"
 ]
 
@@ -158,7 +156,7 @@ def _distinct(found: Sequence[Mutation]) -> list[Mutation]:
 
 
 @dataclass(frozen=True, slots=True)
-class _Change(Generic[T]):
+class _Change[T]:
     """A part of the tree without one thing; `line` and `text` are of that thing."""
 
     kind: Kind
@@ -166,7 +164,7 @@ class _Change(Generic[T]):
     text: str
     rest: T
 
-    def within(self, whole: U) -> _Change[U]:
+    def within[U](self, whole: U) -> _Change[U]:
         """Return this change as one of what it is a part of: `whole` is without it."""
         return _Change(self.kind, self.line, self.text, whole)
 
@@ -265,7 +263,7 @@ def without_conjunct(
             yield conjunct, whole
 
 
-def _each(
+def _each[T](
     items: Sequence[T], changes: Callable[[T], Iterator[_Change[T]]]
 ) -> Iterator[tuple[int, _Change[T]]]:
     for index, item in enumerate(items):
@@ -273,7 +271,7 @@ def _each(
             yield index, change
 
 
-def _with(items: tuple[T, ...], index: int, item: T) -> tuple[T, ...]:
+def _with[T](items: tuple[T, ...], index: int, item: T) -> tuple[T, ...]:
     return (*items[:index], item, *items[index + 1 :])
 
 

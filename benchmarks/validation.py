@@ -13,7 +13,6 @@ import os
 import sys
 from collections.abc import Callable, Sequence
 from pathlib import Path
-from typing import TypeVar
 
 from accordant import library
 from accordant.api.calls import calling
@@ -24,11 +23,10 @@ from accordant.pipeline.checks.validator_run import validated
 from accordant.pipeline.verify import report_on
 from accordant.prove.observer import Observer
 
-_Result = TypeVar("_Result")
 _SECONDS = 3600.0
 
 
-def timed(work: Callable[[], _Result]) -> tuple[_Result, float]:
+def timed[Result](work: Callable[[], Result]) -> tuple[Result, float]:
     """Return a result and its CPU time, including that of the subprocesses that have ended."""
     before = sum(os.times()[:4])
     return work(), sum(os.times()[:4]) - before

@@ -7,7 +7,7 @@ import tempfile
 from collections.abc import Coroutine, Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
-from typing import Any, NamedTuple, TypeVar, get_type_hints
+from typing import Any, NamedTuple, get_type_hints
 
 from examples.programs.starting import INTERRUPTED as INTERRUPTED
 from examples.programs.starting import ROOT as ROOT
@@ -26,8 +26,6 @@ try:
 except ModuleNotFoundError as missing:
     not_installed(missing)
 
-T = TypeVar("T")
-
 
 # --- options ---------------------------------------------------------------------------------
 
@@ -43,7 +41,7 @@ class Help(NamedTuple):
     alone: bool = False
 
 
-def parse(kind: type[T], documentation: str, arguments: Sequence[str] | None) -> T:
+def parse[T](kind: type[T], documentation: str, arguments: Sequence[str] | None) -> T:
     """Return the dataclass `kind` as the command line has it; exit with 2 if that makes no sense.
 
     A field whose default is None is a path. The one called `data` has to be a new directory.
@@ -79,7 +77,7 @@ def check_data(parser: argparse.ArgumentParser, data: Path | None) -> None:
         parser.error(f"--data: cannot use {data}: {error.strerror}")
 
 
-def finish(work: Coroutine[Any, Any, T]) -> T:
+def finish[T](work: Coroutine[Any, Any, T]) -> T:
     """Run the work; if the cluster does not, say why and exit with 1."""
     try:
         return asyncio.run(work)

@@ -14,7 +14,7 @@ from collections import Counter
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import Annotated, Any, Final, TypeAlias
+from typing import Annotated, Any, Final
 
 # A checkout will do in place of an installed Accordant.
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
@@ -35,7 +35,7 @@ from examples.batch import words
 PLOTS: Final = (".pdf", ".png", ".svg")
 """How the name of a plot may end."""
 
-Result: TypeAlias = dict[str, dict[str, Any]]
+type Result = dict[str, dict[str, Any]]
 """The `count` and the `index`, by word."""
 
 

@@ -199,10 +199,10 @@ def _packages_used(test: Path) -> frozenset[str]:
 def _exports() -> dict[str, str]:
     """Return where each public name of the two top packages is defined."""
     return {
-        f"{stub.parent.name}.{name.rpartition('.')[2]}": name
+        f"{path.parent.name}.{name.rpartition('.')[2]}": name
         for folder in ROOTS
-        for stub in (ROOT / folder).glob("*/__init__.pyi")
-        for name in _names(stub.relative_to(ROOT))
+        for path in (ROOT / folder).glob("*/__init__.py")
+        for name in _names(path.relative_to(ROOT))
     }
 
 

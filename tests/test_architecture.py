@@ -6,7 +6,9 @@ import subprocess
 from collections.abc import Iterator
 from functools import cache
 from graphlib import CycleError, TopologicalSorter
+from importlib import import_module
 from pathlib import Path
+from typing import TypeAliasType
 
 import pytest
 
@@ -113,7 +115,7 @@ def test_only_one_package_may_import_from_a_later_tier() -> None:
 
 
 def test_the_core_uses_few_names_of_the_searches() -> None:
-    listed = imports(NAMES["accordant.searches"].with_suffix(".pyi"))
+    listed = imports(NAMES["accordant.searches"])
     assert {room(name) for _, name in listed} == MAY_IMPORT["accordant.searches"]
     assert len(listed) <= 30
 
@@ -317,10 +319,36 @@ def test_no_file_speaks_of_the_machine_it_was_written_on_or_of_two_that_were_mer
     assert found == []
 
 
-def test_sqlite_gets_its_options_by_name() -> None:
-    """Python 3.15 refuses any other form, and the tests run on the oldest version."""
+@cache
+def tree_of(path: Path) -> ast.Module:
+    return ast.parse((ROOT / path).read_text("utf-8"))
+
+
+@pytest.mark.ci
+def test_no_field_has_the_type_of_a_lazy_import() -> None:
+    """`dataclass`, `Struct` and their like evaluate the annotations, and so would import it."""
+    found = []
     for path in MODULES:
-        if "sqlite3.connect" in (text := path.read_text("utf-8")):
-            for call in ast.walk(ast.parse(text)):
-                if isinstance(call, ast.Call) and ast.unparse(call.func) == "sqlite3.connect":
-                    assert len(call.args) == 1, f"{path}:{call.lineno}"
+        imported = (one for one in tree_of(path).body if getattr(one, "is_lazy", False))
+        lazy = {alias.asname or alias.name for one in imported for alias in one.names}
+        classes = (one for one in tree_of(path).body if isinstance(one, ast.ClassDef))
+        members = (m for one in classes if one.bases or one.decorator_list for m in one.body)
+        for field in (one for one in members if isinstance(one, ast.AnnAssign)):
+            if lazy & {one.id for one in ast.walk(field.annotation) if isinstance(one, ast.Name)}:
+                found.append(f"{path}:{field.lineno}: import it under TYPE_CHECKING")
+    assert found == []
+
+
+@pytest.mark.ci
+def test_get_args_sees_all_members_of_a_union() -> None:
+    """Of an alias that a `type` statement defines, it returns none, without an error."""
+    checked = 0
+    for path in (path for path in MODULES if "get_args(" in (ROOT / path).read_text("utf-8")):
+        names = vars(import_module(dotted(path)))
+        for node in ast.walk(tree_of(path)):
+            if isinstance(node, ast.Call) and ast.unparse(node.func) == "get_args":
+                members = eval(ast.unparse(node), names)
+                assert members, f"{path}:{node.lineno}"
+                assert TypeAliasType not in map(type, members), f"{path}:{node.lineno}"
+                checked += 1
+    assert checked

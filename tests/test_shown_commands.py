@@ -110,8 +110,6 @@ VALUES = {
     "fuzz.constructs 0 5000": "fuzz.constructs 0 2",
     "fuzz.services 1000 5000": "fuzz.services 1000 2",
     "fuzz.migrations 0 100": "fuzz.migrations 0 2",
-    # The manual asks for it only up to Python 3.13, and no later Python can install it.
-    "install backports.zstd": "install \"backports.zstd; python_version < '3.14'\"",
     "accordant certs renew": (
         "accordant certs init certs && accordant certs node certs a1 a2 && "
         "accordant certs client certs alice && accordant certs renew"

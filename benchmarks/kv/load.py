@@ -10,17 +10,16 @@ from collections.abc import Coroutine, Sequence
 from dataclasses import dataclass
 from random import Random
 from time import perf_counter
-from typing import Any, Literal, Protocol, TypeAlias, TypeVar, cast
+from typing import Any, Literal, Protocol, cast
 
-Address: TypeAlias = tuple[str, int]
-Operation: TypeAlias = Literal["SET", "GET"]
+type Address = tuple[str, int]
+type Operation = Literal["SET", "GET"]
 
-T = TypeVar("T")
 KEYS = 1000
 VALUE = b"v" * 64
 
 
-def run(work: Coroutine[Any, Any, T]) -> T:
+def run[T](work: Coroutine[Any, Any, T]) -> T:
     """Run a coroutine on the fastest loop there is: the load should cost as little as it can."""
     try:
         import uvloop

@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterable, Iterator
 from functools import lru_cache
 from itertools import accumulate, count
 from textwrap import indent
-from typing import Protocol, TypeVar
+from typing import Protocol
 
 from accordant.diagnostics import Diagnostics, Source, Span, SpecError
 from accordant.frontend import compile_source
@@ -18,7 +18,6 @@ from accordant.syntax import parse, tree
 from accordant.typecheck.names.mentions import mentions, nodes
 from accordant.typecheck.tree import checked
 
-_T = TypeVar("_T")
 _Range = tuple[int, int]
 _Edit = tuple[str, tuple["Node | str", ...]]
 _PROSE = re.compile(r'""".*?"""|#[^\n]*', re.DOTALL)
@@ -43,7 +42,7 @@ class NotApplicable(Exception):
     """A rewrite finds nothing that it can change; the argument says why."""
 
 
-def every(kind: type[_T], node: object) -> list[_T]:
+def every[T](kind: type[T], node: object) -> list[T]:
     """Return the nodes of one class in a part of the syntax tree, parents first."""
     return [part for part in nodes(node) if isinstance(part, kind)]
 
@@ -83,11 +82,11 @@ class Editor:
         self._names.add(found)
         return found
 
-    def meanings(self, kind: type[_T]) -> list[_T]:
+    def meanings[T](self, kind: type[T]) -> list[T]:
         """Return the nodes of one class in the checked tree."""
         return [part for part in checked.walk(self.checked) if isinstance(part, kind)]
 
-    def written(self, kind: type[_T], meanings: Iterable[Node]) -> list[_T]:
+    def written[T](self, kind: type[T], meanings: Iterable[Node]) -> list[T]:
         """Return the syntax nodes of one class that have the spans of some checked nodes."""
         ranges = {self._range(node) for node in meanings}
         spanned = ((node, getattr(node, "span", None)) for node in every(kind, self.tree))
@@ -106,7 +105,7 @@ class Editor:
         """Add a condition in front of a handler's guard."""
         self._added.append((handler, condition))
 
-    def each(self, sites: Iterable[_T], edit: Callable[[_T], None], otherwise: str) -> None:
+    def each[T](self, sites: Iterable[T], edit: Callable[[T], None], otherwise: str) -> None:
         """Edit every site where that applies and compiles. `otherwise`: why there is no site."""
         reasons, done = [], False
         for site in sites:

@@ -12,9 +12,7 @@ from concurrent.futures import ProcessPoolExecutor
 from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
-from typing import TypeVar
 
-T = TypeVar("T")
 _PR_SET_CHILD_SUBREAPER = 36
 
 
@@ -27,14 +25,14 @@ class Usage:
     memory: int
 
 
-def measure(work: Callable[[], T], processors: int) -> tuple[T, Usage]:
+def measure[T](work: Callable[[], T], processors: int) -> tuple[T, Usage]:
     """Call `work` on so many processors; return its result and what its subprocesses used."""
     # In a new process, because the kernel's peak of the children cannot be reset.
     with ProcessPoolExecutor(1, multiprocessing.get_context("fork")) as pool:
         return pool.submit(_measure, work, processors).result()
 
 
-def _measure(work: Callable[[], T], processors: int) -> tuple[T, Usage]:
+def _measure[T](work: Callable[[], T], processors: int) -> tuple[T, Usage]:
     os.sched_setaffinity(0, sorted(os.sched_getaffinity(0))[:processors])
     # SPIN does not wait for its workers. Their CPU time is counted only if we adopt them.
     if ctypes.CDLL(None).prctl(_PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0):

@@ -23,7 +23,7 @@ from collections import Counter
 from collections.abc import Callable
 from fnmatch import fnmatchcase
 from pathlib import Path
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 import accordant
 import msgspec
@@ -35,7 +35,7 @@ LIMITS: Final = ("--jobs=1", "--search=10", "--timeout=900")
 RECHECK: Final = ("--recheck", "--timeout=120")
 """The checker may use up its time on a false proof that it cannot refute."""
 
-Runner: TypeAlias = Callable[[list[str], Path], tuple[int, str, str]]
+type Runner = Callable[[list[str], Path], tuple[int, str, str]]
 """Runs `accordant` in a directory, with the cache there; returns exit code, stdout and stderr."""
 
 

@@ -24,7 +24,9 @@ from contextvars import ContextVar
 from copy import copy
 from traceback import walk_stack
 from types import FrameType
-from typing import Final, NamedTuple, TypeVar
+from typing import Final, NamedTuple
+lazy import ctypes
+lazy from concurrent.futures import ThreadPoolExecutor
 
 from accordant_common import PACKAGES
 from accordant_common.errors import AccordantError
@@ -48,8 +50,6 @@ _ROUNDING: Final = 2.0**22
 _OWN: Final = frozenset((*PACKAGES, ""))  # compiled formulas have no name
 _WAITS: Final = frozenset(("select", "wait", "_try_wait", "join", "_wait_for_tstate_lock"))
 _UNSAFE: Final = frozenset(("<module>", "__del__", "__exit__"))
-
-_Result = TypeVar("_Result")
 
 
 class OutOfTime(AccordantError):
@@ -271,7 +271,7 @@ def last_resort(action: Callable[[], None] | None) -> Iterator[None]:
 
 
 @reserve_stack
-def limited(seconds: float | None, work: Callable[[], _Result]) -> _Result:
+def limited[Result](seconds: float | None, work: Callable[[], Result]) -> Result:
     """Return the result of `work`; raise `OutOfTime` if it overruns this or an enclosing limit.
 
     That is an `OutOfMemory` if it takes too much memory. In both cases, objects that the work was
@@ -299,7 +299,7 @@ def limited(seconds: float | None, work: Callable[[], _Result]) -> _Result:
             signal.signal(signal.SIGVTALRM, outer or signal.SIG_DFL)
 
 
-def phase(doing: str, work: Callable[[], _Result], seconds: float | None = None) -> _Result:
+def phase[Result](doing: str, work: Callable[[], Result], seconds: float | None = None) -> Result:
     """Do what `limited` does. The error says what was interrupted, unless an inner phase has."""
     try:
         return limited(seconds, work)
@@ -308,12 +308,12 @@ def phase(doing: str, work: Callable[[], _Result], seconds: float | None = None)
 
 
 @reserve_stack
-def detached(work: Callable[[], _Result]) -> _Result:
+def detached[Result](work: Callable[[], Result]) -> Result:
     """Do work that an enclosing `limited` may interrupt, although it has a stack of its own."""
     return work()
 
 
-def unless(event: threading.Event, work: Callable[[], _Result]) -> _Result | None:
+def unless[Result](event: threading.Event, work: Callable[[], Result]) -> Result | None:
     """Return the result of `work`, or interrupt it and return None once `event` is set.
 
     The work is interrupted as by `limited`, inside one that has a limit. Elsewhere it ends when it
@@ -353,17 +353,14 @@ def unless(event: threading.Event, work: Callable[[], _Result]) -> _Result | Non
         watcher.join()
 
 
-def in_threads(count: int, works: Sequence[Callable[[], _Result]]) -> list[_Result]:
+def in_threads[Result](count: int, works: Sequence[Callable[[], Result]]) -> list[Result]:
     """Return the results of `works`, run in `count` threads, which are interrupted with the caller.
 
     A plain thread pool would make the caller wait for them. The works must not use Z3.
     """
-    import ctypes
-    from concurrent.futures import ThreadPoolExecutor
-
     busy, lock, stopped = set[int](), threading.Lock(), False
 
-    def run(work: Callable[[], _Result]) -> _Result:
+    def run(work: Callable[[], Result]) -> Result:
         try:
             with lock:
                 if stopped:

@@ -3,9 +3,9 @@
 from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
+lazy from accordant_runtime.contract import Module
 
 from accordant.deadline import phase
 from accordant.diagnostics import Diagnostic, Diagnostics, Source, SpecError
@@ -21,9 +21,8 @@ from accordant.syntax import digest, load, parse
 from accordant.typecheck import check
 from accordant.typecheck.names.capture_check import rebound
 from accordant.typecheck.tree import checked
-
-if TYPE_CHECKING:  # `verify` needs nothing of the runtime, and does not load it
-    from accordant_runtime.contract import Module
+lazy from accordant.emit.identity import spec_hash
+lazy from accordant.emit.indexing.scans import scans
 
 
 @dataclass(frozen=True, slots=True)
@@ -39,8 +38,6 @@ class Compiled:
         """Return a line for each whole collection that an operation of a service reads."""
         if not self.protocol.uses:
             return ""
-        from accordant.emit.indexing.scans import scans
-
         notes = scans(self.protocol)
         return "".join(f"{self.source.path}:{n.span.line}: note: {n.message}\n" for n in notes)
 
@@ -148,8 +145,6 @@ def bound_shapes(source: Source) -> list[tuple[checked.Binding, Flat]]:
 
 def is_built_from(module: Module, compiled: Compiled) -> bool:
     """Whether a module, of this version or an earlier one, can be checked against a spec."""
-    from accordant.emit.identity import spec_hash
-
     # A type that only ghosts use is not in the hash, but checking needs its zero from the module.
     for type_ in compiled.protocol.ordereds:
         zero = module.ORDEREDS.get(type_.name)

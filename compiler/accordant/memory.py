@@ -13,6 +13,8 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
+lazy import psutil
+
 VARIABLE: Final = "ACCORDANT_MEMORY_MB"
 
 _LEAST: Final = 512 << 20
@@ -36,8 +38,6 @@ def given_limit() -> int | None:
 
 def _measured() -> tuple[int, int]:
     """Return the bytes that this process holds, and those that are free."""
-    import psutil
-
     held: int = psutil.Process().memory_info().rss
     if (limit := given_limit()) is not None:
         return held, max(0, 2 * limit - held)

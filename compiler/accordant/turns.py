@@ -12,7 +12,7 @@ from contextlib import closing
 from contextvars import Context, copy_context
 from dataclasses import dataclass
 from functools import partial
-from typing import Generic, Protocol, TypeAlias, TypeVar
+from typing import Protocol
 
 from greenlet import getcurrent, greenlet
 
@@ -27,17 +27,16 @@ _HEAD_START = 4.0
 _TURN = 1.0
 """The work of one turn of a coroutine."""
 
-_Result = TypeVar("_Result")
 
-Turns: TypeAlias = Generator[_Result | None]
+type Turns[_Result] = Generator[_Result | None]
 """A search, which yields after each turn what it has found, or None."""
 
 
 @dataclass(eq=False, slots=True)
-class Share(Generic[_Result]):
+class Share[Result]:
     """A search, and the `work` that it has done. Its first turn is due at `start`."""
 
-    turns: Turns[_Result]
+    turns: Turns[Result]
     weight: float = 1.0
     start: float = 0.0
     work: float = 0.0
@@ -49,14 +48,14 @@ class Share(Generic[_Result]):
         return self.start + self.work / self.weight
 
 
-def _earliest(shares: Sequence[Share[_Result]]) -> Share[_Result] | None:
+def _earliest[Result](shares: Sequence[Share[Result]]) -> Share[Result] | None:
     return min(shares, key=lambda share: share.due, default=None)
 
 
-def interleave(
-    shares: Iterable[Share[_Result]],
-    choose: Callable[[Sequence[Share[_Result]]], Share[_Result] | None] = _earliest,
-) -> Turns[_Result]:
+def interleave[Result](
+    shares: Iterable[Share[Result]],
+    choose: Callable[[Sequence[Share[Result]]], Share[Result] | None] = _earliest,
+) -> Turns[Result]:
     """Give turns until `choose` returns None, and yield their results. Close this when done.
 
     `choose` gets the shares that have not ended. It may also return one that it keeps itself, which
@@ -77,7 +76,7 @@ def interleave(
             share.turns.close()
 
 
-def coroutine(run: Callable[[], _Result]) -> Turns[_Result]:
+def coroutine[Result](run: Callable[[], Result]) -> Turns[Result]:
     """Run a function in a greenlet, which pauses where it spends work; yield its result last.
 
     It has a meter of its own, and the time limit of this call. If it is closed early, the objects
@@ -86,7 +85,7 @@ def coroutine(run: Callable[[], _Result]) -> Turns[_Result]:
     return _resumed(run, copy_context())
 
 
-def _resumed(run: Callable[[], _Result], context: Context) -> Turns[_Result]:
+def _resumed[Result](run: Callable[[], Result], context: Context) -> Turns[Result]:
     running, own = greenlet(partial(detached, run)), Meter(getcurrent().switch)
     running.gr_context = context
     context.run(METER.set, own)
@@ -120,19 +119,16 @@ class Search(Protocol):
         """Search to the end."""
 
 
-_Search = TypeVar("_Search", bound=Search)
-
-
-def in_turns(
-    searches: Sequence[_Search], after_turn: Callable[[], None] = lambda: None
-) -> Generator[_Search]:
+def in_turns[S: Search](
+    searches: Sequence[S], after_turn: Callable[[], None] = lambda: None
+) -> Generator[S]:
     """Run searches, the most promising one first; yield each as it ends. Close this when done."""
 
-    def run(search: _Search) -> _Search:
+    def run(search: S) -> S:
         search.run()
         return search
 
-    def by_rank(live: Sequence[Share[_Search]]) -> Share[_Search] | None:
+    def by_rank(live: Sequence[Share[S]]) -> Share[S] | None:
         wanted = [share for share in live if owners[share].is_wanted]
 
         def due(rank: int) -> float:

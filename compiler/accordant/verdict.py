@@ -6,7 +6,7 @@ parts, or where the action cannot touch the property. `Unknown` is never a pass.
 
 from collections.abc import Iterable, Mapping, Sequence
 from enum import StrEnum
-from typing import Literal, TypeAlias, Union
+from typing import Literal
 
 from msgspec import Struct, structs
 
@@ -140,7 +140,7 @@ def has_cause(verdict: object, *causes: Cause) -> bool:
     return isinstance(verdict, Unknown) and verdict.cause in causes
 
 
-Verdict: TypeAlias = Union[Proved, Refuted, Unknown]
+type Verdict = Proved | Refuted | Unknown
 
 
 Key = tuple[str, str, str | None]
@@ -235,7 +235,7 @@ class FactResult(Struct, frozen=True):
 
     kind: Literal["fact", "available", "monotone"]
     name: str  # of the fact, or of the quorum
-    verdict: Union[FactProved, FactRefuted, Unknown]
+    verdict: FactProved | FactRefuted | Unknown
     span: Span | None
 
 
@@ -399,7 +399,7 @@ class PropertyResult(Struct, frozen=True):
 
     property: Property
     status: Literal["proved", "refuted", "unknown"]
-    execution: Union[Reachable, NotReached, None]
+    execution: Reachable | NotReached | None
     rests_on: tuple[Span, ...] = ()
     fails: bool = False
     found: int = 0
@@ -468,8 +468,8 @@ class PossibilityResult(Struct, frozen=True):
     """
 
     possibility: Possibility
-    verdict: Union[Possible, Reachable, Unknown]
-    with_loss: Union[Possible, Reachable, Unknown, None] = None
+    verdict: Possible | Reachable | Unknown
+    with_loss: Possible | Reachable | Unknown | None = None
 
     @property
     def status(self) -> Literal["holds", "refuted", "unknown"]:
@@ -534,7 +534,7 @@ class EventualityResult(Struct, frozen=True):
     """
 
     eventuality: Eventuality
-    verdict: Union[Possible, Reachable, Unknown]
+    verdict: Possible | Reachable | Unknown
     proof: LivenessProof | None = None
     outline: tuple[OutlineStep, ...] = ()
     gap: Gap | None = None
@@ -557,7 +557,7 @@ class LinearizabilityResult(Struct, frozen=True):
     """
 
     claim: Linearizability
-    verdict: Union[Possible, Reachable, Unknown, None]
+    verdict: Possible | Reachable | Unknown | None
     marks: PropertyResult | None = None
 
     @property
@@ -572,7 +572,7 @@ class LinearizabilityResult(Struct, frozen=True):
         return found if isinstance(found, Reachable) else None
 
 
-def _seen(verdict: Union[Possible, Reachable, Unknown]) -> Literal["holds", "refuted", "unknown"]:
+def _seen(verdict: Possible | Reachable | Unknown) -> Literal["holds", "refuted", "unknown"]:
     match verdict:
         case Possible():
             return "holds"
@@ -597,7 +597,7 @@ class ScenarioResult(Struct, frozen=True):
     """The verdict on a scenario: an execution that fits it, or none, or out of time."""
 
     scenario: Scenario
-    verdict: Union[Reachable, Impossible, Unknown]
+    verdict: Reachable | Impossible | Unknown
 
     @property
     def status(self) -> Literal["happens", "does not happen", "unknown"]:
@@ -611,14 +611,14 @@ class ScenarioResult(Struct, frozen=True):
                 return "unknown"
 
 
-Result: TypeAlias = Union[
-    FactResult,
-    PropertyResult,
-    LinearizabilityResult,
-    PossibilityResult,
-    EventualityResult,
-    ScenarioResult,
-]
+type Result = (
+    FactResult
+    | PropertyResult
+    | LinearizabilityResult
+    | PossibilityResult
+    | EventualityResult
+    | ScenarioResult
+)
 """The verdict on something that a spec claims."""
 
 
@@ -633,7 +633,7 @@ class EditResult(Struct, frozen=True):
     by: str | None = None
 
 
-Status: TypeAlias = Literal[
+Status = Literal[
     "proved",
     "refuted",
     "not inductive",

@@ -3,20 +3,16 @@
 import bz2
 import lzma
 import re
-import sys
 import zlib
 from collections.abc import Callable, Iterator
 from typing import Any, Final
+lazy from compression import zstd
 
 BLOCK: Final = 1 << 16
 """How many bytes are read or decompressed at a time."""
 
 
 def _zstd() -> Any:
-    if sys.version_info >= (3, 14):
-        from compression import zstd
-    else:
-        from backports import zstd
     window = zstd.DecompressionParameter.window_log_max  # `zstd --long` exceeds the default
     return zstd.ZstdDecompressor(options={window: window.bounds()[1]})
 

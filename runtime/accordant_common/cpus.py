@@ -8,8 +8,7 @@ from pathlib import Path, PurePosixPath
 
 def usable_cpus(root: Path = Path("/")) -> int:
     """Return the least of the CPU affinity and the cgroup quotas, which are read below `root`."""
-    count = len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count()
-    return min([count or 1, *_quotas(root)])
+    return min([os.process_cpu_count() or 1, *_quotas(root)])
 
 
 def _quotas(root: Path) -> Iterator[int]:

@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import IO, NamedTuple
+lazy import fcntl
 
 
 class Draft(NamedTuple):
@@ -97,8 +98,6 @@ def write_all(descriptor: int, data: bytes | memoryview) -> None:
 def sync(descriptor: int) -> None:
     """Flush a file to the disk. On macOS `fsync` alone leaves it in the drive's cache."""
     if sys.platform == "darwin":
-        import fcntl
-
         with suppress(OSError):  # some file systems do not have it
             fcntl.fcntl(descriptor, fcntl.F_FULLFSYNC)
             return

@@ -9,15 +9,13 @@ size, and the calls below it use the other half. Memory that is never touched co
 """
 
 from collections.abc import Callable
-from typing import Final, TypeVar
-
-_Function = TypeVar("_Function", bound=Callable[..., object])
+from typing import Final
 
 _WORDS: Final = 1 << 15
 """Enough for about 1,500 frames."""
 
 
-def reserve_stack(function: _Function) -> _Function:
+def reserve_stack[Function: Callable[..., object]](function: Function) -> Function:
     """Make each call of a long-running function reserve space for the frames of its callees."""
     code = function.__code__
     function.__code__ = code.replace(co_stacksize=max(code.co_stacksize, _WORDS))

@@ -17,6 +17,7 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 from types import TracebackType
 from typing import IO, Any, Final, Self
+lazy import ctypes
 
 from accordant_common import PACKAGES
 
@@ -88,8 +89,6 @@ def pipe_for_answers() -> IO[bytes]:
 def die_with_parent() -> None:
     """Have the system kill this process when its parent has gone, even while it is stopped."""
     if sys.platform == "linux":
-        import ctypes
-
         with suppress(OSError, AttributeError):
             ctypes.CDLL(None).prctl(_DIE_WITH_PARENT, signal.SIGKILL)
 

@@ -32,7 +32,7 @@ allows for all values of its setting, and the driver narrows that range.
 
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 from accordant_runtime.contract import Message, Module, NodeId, optional_set, optional_table
 from accordant_runtime.settings import declared_settings
@@ -40,9 +40,9 @@ from accordant_runtime.settings import declared_settings
 KINDS: Final = ("runs", "answered", "unknown", "delayed", "lands")
 """The hidden requests of a call site."""
 
-Values: TypeAlias = tuple[object, ...]
+type Values = tuple[object, ...]
 
-Task: TypeAlias = tuple[NodeId, str, Values]
+type Task = tuple[NodeId, str, Values]
 """A node, the name of an async handler, and the values after `by`. It has one call at a time."""
 
 

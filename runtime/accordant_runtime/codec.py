@@ -21,7 +21,7 @@ import re
 from base64 import b64decode, b64encode
 from collections.abc import Callable, Mapping
 from contextlib import suppress
-from typing import Any, TypeAlias, assert_never
+from typing import Any, assert_never
 
 from accordant_common.errors import AccordantError
 
@@ -51,7 +51,7 @@ from accordant_runtime.types import (
     spec_name,
 )
 
-Json: TypeAlias = Any
+type Json = Any
 
 _DEEPEST = 100
 """How deep the lists of an opaque value may be nested; a node accepts less."""

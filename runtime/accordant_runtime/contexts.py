@@ -15,20 +15,18 @@ See docs/backend/adapters.md#context-variables.
 import types
 from collections.abc import Callable, Coroutine, Generator
 from contextvars import Context
-from typing import Any, TypeVar
+from typing import Any
 
 from accordant_runtime.django_connections import call_on_loop
 
-T = TypeVar("T")
 
-
-def call_in_copy(context: Context, function: Callable[..., T], *arguments: object) -> T:
+def call_in_copy[T](context: Context, function: Callable[..., T], *arguments: object) -> T:
     """Call the user's code on the event loop. No other code sees the variables that it sets."""
     return context.copy().run(call_on_loop, function, *arguments)
 
 
 @types.coroutine
-def await_in(context: Context, work: Coroutine[Any, Any, T]) -> Generator[Any, Any, T]:
+def await_in[T](context: Context, work: Coroutine[Any, Any, T]) -> Generator[Any, Any, T]:
     """Await a coroutine in another context, but in the current task.
 
     A task of its own would break the context managers that must exit in the task that entered them.

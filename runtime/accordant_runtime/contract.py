@@ -28,7 +28,7 @@ the spec uses them. `TYPES`, `LINKS`, `CLOCK_DRIFT`, `TIME_BOUNDS`, `FIXED_ROLES
 `SHARED_CONSTANTS`, `FRESH`, `SETTINGS`, `TUNED_TIMERS` and the tables about services get a trailing
 underscore if the spec declares that name.
 
-- `_FORMAT`: The version of this contract; see `format_of`.
+- `_FORMAT`: The version of this contract.
 - `PROTOCOL`, `SPEC`, `SPEC_SHA256`, `LEGACY_SHA256`, `PROVED`: The module's origin and version.
   `PROVED` covers safety.
 - `ROLES`, `MESSAGES`, `REQUESTS`, `OUTPUTS`, `QUESTIONS`, `ENUMS`, `RECORDS`, `TIMERS`: The classes
@@ -70,19 +70,19 @@ underscore if the spec declares that name.
 """
 
 from collections.abc import Hashable, Iterable, Mapping, Sequence
-from typing import Any, ClassVar, Final, Literal, NamedTuple, Protocol, TypeAlias
+from typing import Any, ClassVar, Final, Literal, NamedTuple, Protocol
 
 FORMAT: Final = 1
 
-NodeId: TypeAlias = str
+type NodeId = str
 
-Message: TypeAlias = Hashable
+type Message = Hashable
 """A message, request, output, timer or question: a frozen dataclass of the module."""
 
-Effects: TypeAlias = Sequence[object]
+type Effects = Sequence[object]
 """Effects in the order in which they happen; `Persist`, if there is one, is first."""
 
-Answers: TypeAlias = Mapping[str, object]
+type Answers = Mapping[str, object]
 """The application's answers, by the name of the question."""
 
 
@@ -229,15 +229,6 @@ class Module(Protocol):
     SENDS: Mapping[str, frozenset[tuple[str, str]]]  # role -> messages, with the receiving roles
     ANSWERS: Mapping[str, Any]  # question -> type of its answer
     most_faulty: Any  # only where a role has Byzantine faults, as the table FORGEABLE
-
-
-def format_of(names: Mapping[str, Any]) -> Any:
-    """Return the format of a module, given its global names.
-
-    Accordant 0.9.0 wrote the format 1 without its number. `__all__` is the last name that all
-    modules gained before that.
-    """
-    return names.get("_FORMAT", 1 if "__all__" in names else 0)
 
 
 def stopping(module: Module) -> frozenset[str]:

@@ -6,7 +6,7 @@ else the default of its type. A member or case that the target lacks cannot be r
 
 from collections.abc import Callable, Iterator, Mapping
 from operator import attrgetter
-from typing import Any, TypeAlias
+from typing import Any
 
 from accordant_runtime.contract import Message, Module, field_defaults
 from accordant_runtime.types import (
@@ -27,7 +27,7 @@ from accordant_runtime.types import (
     inside,
 )
 
-Convert: TypeAlias = Callable[[Any], Any]
+type Convert = Callable[[Any], Any]
 
 
 class Unrepresentable(ValueError):

@@ -12,13 +12,11 @@ from concurrent.futures import Executor, Future, ThreadPoolExecutor
 from contextlib import asynccontextmanager, suppress
 from contextvars import copy_context
 from functools import partial
-from typing import Any, NamedTuple, TypeAlias, TypeVar
+from typing import Any, NamedTuple
 
 from accordant_runtime import threads
 
-T = TypeVar("T")
-
-InThread: TypeAlias = Callable[[Callable[[], object]], Coroutine[Any, Any, Any]]
+type InThread = Callable[[Callable[[], object]], Coroutine[Any, Any, Any]]
 """Runs a function in a new thread, and then closes that thread's connections."""
 
 
@@ -26,12 +24,10 @@ def _open_connections() -> list[Any]:
     connections = getattr(sys.modules.get("django.db"), "connections", None)
     if connections is None or not sys.modules["django.conf"].settings.configured:
         return []
-    can_select = sys.modules["django"].VERSION >= (4, 1)
-    used = connections.all(initialized_only=True) if can_select else connections.all()
-    return [one for one in used if one.connection is not None]
+    return [one for one in connections.all(initialized_only=True) if one.connection is not None]
 
 
-def call_and_close(function: Callable[..., T], /, *arguments: object, **named: object) -> T:
+def call_and_close[T](function: Callable[..., T], /, *arguments: object, **named: object) -> T:
     """Call a function, and close the connections that it has opened in this thread."""
     before = _open_connections()
     try:
@@ -52,7 +48,7 @@ def _connects_on_loop() -> bool:
     return "django.db" in sys.modules and bool(os.environ.get("DJANGO_ALLOW_ASYNC_UNSAFE"))
 
 
-def call_on_loop(function: Callable[..., T], *arguments: object) -> T:
+def call_on_loop[T](function: Callable[..., T], *arguments: object) -> T:
     """Like `call_and_close`, for the thread of an event loop."""
     return call_and_close(function, *arguments) if _connects_on_loop() else function(*arguments)
 
@@ -71,7 +67,7 @@ def adopt_locals() -> None:
 class ClosingExecutor(ThreadPoolExecutor):
     """The default executor of our own event loops, whose idle threads keep no connections."""
 
-    def submit(self, fn: Callable[..., T], /, *args: Any, **kwargs: Any) -> Future[T]:
+    def submit[T](self, fn: Callable[..., T], /, *args: Any, **kwargs: Any) -> Future[T]:
         """Run a function in one of the threads."""
         return super().submit(call_and_close, fn, *args, **kwargs)
 
@@ -121,7 +117,7 @@ class _RequestThread(Executor):
         self._loop = asyncio.get_running_loop()
         self._lock = threads.RLock()  # a plain method may run an event loop of its own
 
-    def submit(self, fn: Callable[..., T], /, *args: Any, **kwargs: Any) -> Future[T]:
+    def submit[T](self, fn: Callable[..., T], /, *args: Any, **kwargs: Any) -> Future[T]:
         job = _Job(partial(fn, *args, **kwargs), threads.Future(), threads.Future())
         with self._lock:
             if self._next is None:

@@ -14,7 +14,7 @@ simulation/network.py says which messages may be delivered, and node.py which ti
 """
 
 from collections.abc import Callable
-from typing import Any, Generic, Protocol, TypeAlias, TypeVar
+from typing import Any, Protocol
 
 from accordant_common.errors import AccordantError
 
@@ -32,15 +32,12 @@ from accordant_runtime.contract import (
 )
 from accordant_runtime.step import Handled, call
 
-N = TypeVar("N")
-N_contra = TypeVar("N_contra", contravariant=True)
-
 
 class ContractError(AccordantError):
     """A module did something that the contract excludes; the message says what."""
 
 
-class World(Protocol[N_contra]):
+class World[N_contra](Protocol):
     """What the effects of a node's steps act on; `N` is what the world knows a node by."""
 
     def persist(self, node: N_contra, effect: Persist, /) -> None:
@@ -59,7 +56,7 @@ class World(Protocol[N_contra]):
         """Stop a timer."""
 
 
-class FragileWorld(World[N_contra], Protocol[N_contra]):
+class FragileWorld[N_contra](World[N_contra], Protocol):
     """A world in which a node may crash within a step."""
 
     def lose(self, node: N_contra, effect: Send, /) -> None:
@@ -69,11 +66,11 @@ class FragileWorld(World[N_contra], Protocol[N_contra]):
         """Learn of an output that was stored, but not told."""
 
 
-CarryOut: TypeAlias = Callable[[N, Effects], None]
+type CarryOut[N] = Callable[[N, Effects], None]
 """Carries out the effects of a step of a node, in their order."""
 
 
-def carrier(module: Module, world: World[N]) -> CarryOut[N]:
+def carrier[N](module: Module, world: World[N]) -> CarryOut[N]:
     """Return what carries out the effects of `module` in `world`.
 
     It is called for every step. That each kind of effect has a place of its own from which it is
@@ -104,7 +101,7 @@ def carrier(module: Module, world: World[N]) -> CarryOut[N]:
     return carry_out
 
 
-class Interrupted(Generic[N]):
+class Interrupted[N]:
     """A world in which the node crashes in the step, as soon as its writes are durable."""
 
     def __init__(self, world: FragileWorld[N]) -> None:

@@ -1,12 +1,9 @@
 """Maps as values: in messages, and inside other values."""
 
-from typing import Any, Never, TypeVar
-
-K = TypeVar("K")
-V = TypeVar("V")
+from typing import Any, Never
 
 
-class FrozenMap(dict[K, V]):
+class FrozenMap[K, V](dict[K, V]):
     """An immutable, hashable `dict`. It holds no entry that has the default value.
 
     A generated module defines a class of its own, since it imports nothing from the runtime. Maps

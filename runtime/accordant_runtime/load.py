@@ -15,7 +15,7 @@ import sys
 from contextlib import suppress
 from pathlib import Path
 from types import ModuleType
-from typing import Final, TypeAlias, cast
+from typing import Final, cast
 
 from accordant_common.errors import AccordantError
 
@@ -28,7 +28,6 @@ from accordant_runtime.contract import (
     TABLES,
     Module,
     clock_drift,
-    format_of,
     links,
     time_bounds,
 )
@@ -48,7 +47,7 @@ _BUNDLED: Final = (
     else _HERE.parent / "accordant" / "library" / "generated"
 )
 
-ModuleLike: TypeAlias = str | os.PathLike[str] | ModuleType | Module
+type ModuleLike = str | os.PathLike[str] | ModuleType | Module
 
 
 class LoadError(AccordantError):
@@ -195,12 +194,12 @@ def _execute(name: str, file: Path) -> ModuleType:
 def conformance(module: ModuleType) -> tuple[str, ...]:
     """Return what is missing for `module` to keep the contract; empty if it keeps it."""
     names = vars(module)
-    found = format_of(names)
+    found = names.get("_FORMAT", 0)
     if found == 0 and "SPEC" in names:  # without that, no version has built it
         file = locate(module)
         spec = os.path.normpath(file.parent / str(names["SPEC"]))
         command = shlex.join(["accordant", "build", spec, "--output", str(file.parent)])
-        return (f"was built by an Accordant older than 0.9.0; run `{command}`",)
+        return (f"was built by an Accordant older than 0.10.0; run `{command}`",)
     if found not in (0, FORMAT):
         return (f"has the format {found}, and this runtime only {FORMAT}; install a newer one",)
     required = *SCALARS, *CLASSES, *TABLES, *SETS

@@ -1,7 +1,7 @@
 """A node as its driver sees it: the running code, what it made durable, and its timers."""
 
 from collections.abc import Callable, Iterable, Mapping
-from typing import Any, TypeAlias
+from typing import Any
 
 from accordant_runtime.contract import (
     Disarm,
@@ -16,7 +16,7 @@ from accordant_runtime.contract import (
 from accordant_runtime.step import steerable
 from accordant_runtime.types import by_argument
 
-Store: TypeAlias = dict[tuple[str, tuple[object, ...]], Write]
+type Store = dict[tuple[str, tuple[object, ...]], Write]
 """What a node has made durable: the last write to each place that is not as it was at first."""
 
 

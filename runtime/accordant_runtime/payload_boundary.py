@@ -7,7 +7,7 @@ gives an application its values, converts them here. A value without payloads is
 from collections.abc import Callable, Mapping
 from functools import lru_cache, partial
 from operator import is_
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 from accordant_runtime.contract import Module, NodeId
 from accordant_runtime.frozen import FrozenMap
@@ -26,7 +26,7 @@ from accordant_runtime.types import (
     UnionShape,
 )
 
-Convert: TypeAlias = Callable[[Any], Any]
+type Convert = Callable[[Any], Any]
 
 
 class Boundary:

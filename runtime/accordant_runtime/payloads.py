@@ -24,7 +24,7 @@ from decimal import Decimal
 from functools import cache
 from itertools import repeat
 from types import ModuleType
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 from uuid import UUID
 
 import msgspec
@@ -71,7 +71,6 @@ _BINARY: Final = (bytes, bytearray, memoryview)
 _ALWAYS_PLAIN: Final = (str, *_BINARY)
 REQUIRED: Final = object()
 """In place of the default of a field that has no constant one."""
-_C = TypeVar("_C", bound=type)
 
 
 class PayloadError(AccordantError, ValueError):
@@ -133,7 +132,7 @@ _searched: Final[dict[str, list[type]]] = {}
 """What `_imported` gave during the current `decode`: a search takes long, and names repeat."""
 
 
-def register(class_: _C, name: str | None = None) -> _C:
+def register[C: type](class_: C, name: str | None = None) -> C:
     """Make a class known for decoding, and return it; usable as a decorator.
 
     Needed only for a class that is defined in a function, shares its name and fields with another,

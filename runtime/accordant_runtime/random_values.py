@@ -3,7 +3,7 @@
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from itertools import product
 from random import Random
-from typing import Any, Final, TypeAlias, assert_never
+from typing import Any, Final, assert_never
 
 from accordant_runtime.contract import NodeId
 from accordant_runtime.types import (
@@ -26,7 +26,7 @@ from accordant_runtime.types import (
     has_default,
 )
 
-Draw: TypeAlias = Callable[[Random], Any]
+type Draw = Callable[[Random], Any]
 """Draws a value; all its randomness comes from the argument."""
 
 

@@ -11,14 +11,14 @@ import re
 import traceback
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace
-from typing import Any, Final, Literal, TypeAlias, Union, assert_never
+from typing import Any, Final, Literal, assert_never
 
 from accordant_runtime.contract import Answers, Effects, Message, NodeId, Role
 
-AnswerPairs: TypeAlias = tuple[tuple[str, object], ...]
+type AnswerPairs = tuple[tuple[str, object], ...]
 """The application's answers in the step, by their keys, in the order asked."""
 
-CrashPoint: TypeAlias = Literal["idle", "before persist", "after persist"]
+type CrashPoint = Literal["idle", "before persist", "after persist"]
 
 
 @dataclass(frozen=True, slots=True)
@@ -107,12 +107,12 @@ class Tick:
     clocks: tuple[tuple[NodeId, int], ...]
 
 
-Handled: TypeAlias = Union[Deliver, Request, Timeout, Start, Recover]
+Handled = Deliver | Request | Timeout | Start | Recover
 """The steps that a handler of the node takes."""
 
-Step: TypeAlias = Union[Handled, Crash, Restart, Forge]
+type Step = Handled | Crash | Restart | Forge
 
-Entry: TypeAlias = Union[Step, Tick]
+type Entry = Step | Tick
 """What a schedule consists of: the steps of nodes, and in a module with clocks, ticks."""
 
 

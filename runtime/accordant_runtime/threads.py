@@ -20,7 +20,7 @@ from contextvars import Context
 from importlib import import_module
 from queue import Empty
 from time import monotonic
-from typing import Any, Final, Generic, Protocol, TypeVar
+from typing import Any, Final, Protocol
 
 from accordant_common.errors import AccordantError
 
@@ -37,8 +37,6 @@ __all__ = [
     "start",
     "start_in_program",
 ]
-
-T = TypeVar("T")
 
 
 def is_patched() -> bool:
@@ -87,7 +85,7 @@ def start(target: Callable[[], object], name: str) -> Future[None]:
     def run() -> None:
         _thread.program = program
         try:
-            Context().run(target)  # from Python 3.14 on, a thread may inherit its starter's
+            Context().run(target)  # a thread may inherit its starter's
         finally:
             if gevent is not None:  # a patched socket or `sleep` has given the thread a hub
                 gevent.get_hub().destroy(destroy_loop=True)
@@ -140,7 +138,7 @@ os.register_at_fork(after_in_child=_in_child)
 atexit.register(_at_exit)  # so it runs after the handlers that close nodes
 
 
-class Mailbox(Protocol[T]):
+class Mailbox[T](Protocol):
     """A queue into which any thread may put, and from which only its creator gets."""
 
     def put(self, item: T) -> None:
@@ -156,7 +154,7 @@ def mailbox() -> Mailbox[Any]:
     return _GreenletMailbox() if is_patched() else SimpleQueue()
 
 
-class _GreenletMailbox(Generic[T]):
+class _GreenletMailbox[T]:
     def __init__(self) -> None:
         self._loop = import_module("gevent").get_hub().loop
         self._queue = import_module("gevent.queue").Queue()
@@ -172,7 +170,7 @@ class _GreenletMailbox(Generic[T]):
             return item
 
 
-class Future(concurrent.futures.Future[T]):
+class Future[T](concurrent.futures.Future[T]):
     """A result that crosses threads. Other greenlets run while one waits for it."""
 
     def __init__(self) -> None:
@@ -212,7 +210,7 @@ class Future(concurrent.futures.Future[T]):
         return super().exception()
 
 
-def settle(future: concurrent.futures.Future[T], work: Callable[[], T]) -> None:
+def settle[T](future: concurrent.futures.Future[T], work: Callable[[], T]) -> None:
     """Give a future the outcome of a function, which does not run if the future is cancelled."""
     if future.set_running_or_notify_cancel():
         try:
@@ -229,7 +227,7 @@ def _in_range(timeout: float) -> float:
     return min(max(timeout, 0), threading.TIMEOUT_MAX)
 
 
-def run_on(loop: asyncio.AbstractEventLoop, work: Coroutine[Any, Any, T]) -> Future[T]:
+def run_on[T](loop: asyncio.AbstractEventLoop, work: Coroutine[Any, Any, T]) -> Future[T]:
     """Like `asyncio.run_coroutine_threadsafe`. Raises `RuntimeError` if the loop is closed."""
     future = Future[T]()
 

@@ -24,7 +24,7 @@ import enum
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cached_property
-from typing import Any, Final, TypeAlias, TypeVar, Union, assert_never
+from typing import Any, Final, assert_never
 
 from accordant_common.errors import AccordantError
 
@@ -143,25 +143,25 @@ class UnionShape:
         raise ValueError(f"expected a case of {self.name}, got `{type(value).__name__}`")
 
 
-Shape: TypeAlias = Union[
-    BoolShape,
-    IntShape,
-    IntegerShape,
-    NodeShape,
-    OpaqueShape,
-    EnumShape,
-    TupleShape,
-    ClassShape,
-    OptionShape,
-    SetShape,
-    ListShape,
-    MapShape,
-    UnionShape,
-]
+type Shape = (
+    BoolShape
+    | IntShape
+    | IntegerShape
+    | NodeShape
+    | OpaqueShape
+    | EnumShape
+    | TupleShape
+    | ClassShape
+    | OptionShape
+    | SetShape
+    | ListShape
+    | MapShape
+    | UnionShape
+)
 
 _SCALARS: Final = (OpaqueShape, NodeShape, IntShape, IntegerShape, BoolShape, EnumShape)
 
-ConstantShape: TypeAlias = Shape
+type ConstantShape = Shape
 """The shape of a constant or a variable; only these hold maps that are not frozen."""
 
 
@@ -296,10 +296,7 @@ def freeze(shape: Shape, value: Any) -> Any:
     return frozenset(value) if isinstance(shape, SetShape) else value
 
 
-_T = TypeVar("_T")
-
-
-def by_argument(role: Any, constants: Mapping[str, _T]) -> dict[str, _T]:
+def by_argument[T](role: Any, constants: Mapping[str, T]) -> dict[str, T]:
     """Return constants of a role by the keyword arguments of its class.
 
     `constants` has them by their names in the spec or by these arguments, which differ where a name
@@ -309,7 +306,7 @@ def by_argument(role: Any, constants: Mapping[str, _T]) -> dict[str, _T]:
     known = {**spec}
     if not constants.keys() <= spec.keys():
         known |= {argument: argument for argument in spec.values()}
-    found: dict[str, _T] = {}
+    found: dict[str, T] = {}
     for name, value in constants.items():
         argument = known.get(name, name)
         if argument in found:
@@ -318,7 +315,7 @@ def by_argument(role: Any, constants: Mapping[str, _T]) -> dict[str, _T]:
     return found
 
 
-def by_spec_name(role: Any, constants: Mapping[str, _T]) -> dict[str, _T]:
+def by_spec_name[T](role: Any, constants: Mapping[str, T]) -> dict[str, T]:
     """Return constants of a role by their names in the spec; see `by_argument`."""
     return {spec_name(role, name): v for name, v in by_argument(role, constants).items()}
 

@@ -106,6 +106,8 @@ def test_json_has_the_documented_keys(once):
         ("class Store:", "EARLY = Store\n\n\nclass Store:"),
         ("    def step(", "    def __getattr__(self, name):\n        return 0\n\n    def step("),
         ("from __future__ import annotations", ""),
+        ("class Store:", "class Store[isinstance]:"),
+        ("    def step(", "    def step[isinstance]("),
     ],
 )
 def test_code_outside_the_subset_is_unknown_and_never_run(once, old, new):
@@ -268,12 +270,6 @@ def test_upgrade_code_is_compared_if_the_earlier_spec_is_known():
     assert findings(module, new, old) == [
         (line, "`UPGRADES` is edited, and not covered by validation")
     ]
-
-
-def test_a_module_of_0_9_0_has_no_format_number_and_is_validated(once):
-    text, count = re.subn(r"(?m)^_FORMAT.*\n", "", once.read_text())
-    once.write_text(text)
-    assert (count, run("validate", once).code) == (1, 0)
 
 
 # --- build ---------------------------------------------------------------------------------------

@@ -6,7 +6,7 @@ import json
 import logging
 import lzma
 import os
-import sys
+from compression import zstd
 from logging.handlers import RotatingFileHandler, TimedRotatingFileHandler
 from pathlib import Path
 
@@ -16,11 +16,6 @@ from accordant.conformance.logs.rotation import listing
 
 from benchmarks.logs import ORDERS
 from tests.command.running import run
-
-if sys.version_info >= (3, 14):
-    from compression import zstd
-else:
-    from backports import zstd
 
 PACKERS = {".gz": gzip, ".bz2": bz2, ".xz": lzma, ".zst": zstd}
 SHIPPED = '{"node": "depot", "event": "Shipped", "order": "a"}\n'

@@ -5,12 +5,12 @@ from accordant.diagnostics import SpecError
 from accordant.finite.evaluate import evaluate
 from accordant.model.system import Model
 from accordant.modelcheck.explicit.breadth_first import EvaluatedVisit, NativeVisit
-from accordant.modelcheck.explicit.sample import instance
 from accordant.native.engine import Stop
 from accordant.prove.hypotheses.used_assumptions import work_of
 from accordant.prove.solve import solve
 from accordant.verdict import Proved
 
+from benchmarks.sample_instance import instance
 from tests.compiling import model_of
 
 HEAD = """protocol P

@@ -7,12 +7,12 @@ from accordant.model.system import Model
 from accordant.modelcheck.bmc.symbolic import SymbolicGrounder
 from accordant.modelcheck.bmc.symbolic_search import SymbolicSearch
 from accordant.modelcheck.explicit.breadth_first import EvaluatedVisit, NativeVisit
-from accordant.modelcheck.explicit.sample import instance
 from accordant.modelcheck.instances.scope import uniform_scopes
 from accordant.modelcheck.portfolio import Search
 from accordant.native.engine import Stop
 from accordant.prove.vacuity import findings
 
+from benchmarks.sample_instance import instance
 from tests.compiling import model_of
 
 ROLE = """protocol P

@@ -3,9 +3,9 @@
 import pytest
 from accordant.finite.steps.stored_collections import stored_collections
 from accordant.finite.steps.successors import machine
-from accordant.modelcheck.explicit.sample import instance
 from accordant.modelcheck.replay import broken_properties
 
+from benchmarks.sample_instance import instance
 from tests.compiling import model_of
 
 OPEN = """protocol Open

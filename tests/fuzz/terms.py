@@ -6,7 +6,6 @@ from dataclasses import dataclass, replace
 from functools import partial
 from itertools import count
 from random import Random
-from typing import TypeVar
 
 from tests.end_to_end.declarations import BOOL, INT, Type, list_of, option, set_of
 
@@ -15,7 +14,6 @@ ITEM, BALLOT, INDEX = Type("opaque", "Item"), Type("ordered", "Ballot"), Type("c
 ORDERS = ("<", "<=", ">", ">=")
 
 Named = tuple[str, Type]
-_T = TypeVar("_T")
 
 
 class Stuck(Exception):
@@ -74,12 +72,12 @@ class Terms:
     def chance(self, probability: float) -> bool:
         return self.random.random() < probability
 
-    def pick(self, choices: Sequence[_T]) -> _T:
+    def pick[T](self, choices: Sequence[T]) -> T:
         if not choices:
             raise Stuck
         return self.random.choice(choices)
 
-    def one_of(self, *makers: Callable[[], _T]) -> _T:
+    def one_of[T](self, *makers: Callable[[], T]) -> T:
         """Return the result of a random maker that is not stuck."""
         for make in self.random.sample(makers, len(makers)):
             try:

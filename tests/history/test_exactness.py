@@ -1,7 +1,6 @@
 """Nothing that can decide a verdict is lost between a history's file and the model."""
 
 import json
-import sys
 from pathlib import Path
 from xml.etree import ElementTree
 
@@ -115,7 +114,7 @@ def test_a_type_drops_nothing(type_, right, wrong, message):
         checked(written_and_read("edn", right, wrong), **options)
 
 
-DEEP = 700 if sys.version_info < (3, 12) else 1400  # a comprehension no longer takes a frame
+DEEP = 1400
 
 
 @pytest.mark.parametrize(

@@ -6,11 +6,11 @@ from accordant.inference.sampling import sizes
 from accordant.inference.sampling.columns import Columns
 from accordant.inference.sampling.samples import initial_states
 from accordant.model.system import Model
-from accordant.modelcheck.explicit.sample import instance
 from accordant.native.roam import Roamer
 from accordant.prove.quorums.facts import prove_facts, usable
 from msgspec.structs import replace
 
+from benchmarks.sample_instance import instance
 from tests.compiling import ROOT, model_of
 from tests.inference.specimens import ELECTION, registration, smallest
 

@@ -6,7 +6,7 @@ import threading
 from collections.abc import Callable, Coroutine
 from pathlib import Path
 from types import TracebackType
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 
 from accordant_runtime.contract import Module
 from accordant_runtime.host.config import Address, ClusterConfig, NodeConfig, TlsFiles
@@ -20,7 +20,6 @@ from generated import raft
 
 NODES = ("s1", "s2", "s3")
 MODULE = cast(Module, raft)
-T = TypeVar("T")
 
 
 class Nodes:
@@ -67,7 +66,7 @@ class Nodes:
         self._thread.join()
         self._loop.close()
 
-    def _do(self, action: Callable[[], Coroutine[Any, Any, T]]) -> T:
+    def _do[T](self, action: Callable[[], Coroutine[Any, Any, T]]) -> T:
         return asyncio.run_coroutine_threadsafe(action(), self._loop).result(30)
 
     def start(self, id: str) -> None:

@@ -4,11 +4,9 @@ Nothing in them may have an answer that two correct servers give differently: no
 in the middle of a scan, and expiries far from now.
 """
 
-from typing import TypeAlias
-
 from hypothesis import strategies as st
 
-Line: TypeAlias = tuple[int, list[list[bytes]]]
+type Line = tuple[int, list[list[bytes]]]
 """What one client sends at once: its number, and a pipeline of commands."""
 
 KEYS = [b"a", b"b", b"key", b"key:1", b"key:22", b"[x]", b"h*llo"]

@@ -4,10 +4,10 @@ import bz2
 import gzip
 import io
 import lzma
-import sys
 import tarfile
 import tracemalloc
 import zipfile
+from compression import zstd
 from pathlib import Path
 from random import Random
 
@@ -17,11 +17,6 @@ from accordant_common.files import drafting
 from accordant_runtime.mapreduce import BadInput, content, lines
 from accordant_runtime.mapreduce.inputs import Input, divide, find_inputs
 from accordant_runtime.mapreduce.texts import check_encoding, is_binary, read, read_parts, surveyed
-
-if sys.version_info >= (3, 14):
-    from compression import zstd
-else:
-    from backports import zstd
 
 PACKERS = pytest.mark.parametrize(
     "packer", [gzip, bz2, lzma, zstd], ids=["gzip", "bzip2", "xz", "zstd"]

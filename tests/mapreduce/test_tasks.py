@@ -36,7 +36,7 @@ def floats(name, _):
 
 def added(_, values):
     total = 0.0
-    for value in values:  # `sum` compensates for rounding since Python 3.12
+    for value in values:  # `sum` compensates for rounding
         total += value
     return total
 

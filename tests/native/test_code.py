@@ -7,7 +7,6 @@ from typing import Any
 
 import pytest
 from accordant.model.system import Crashed, Model
-from accordant.modelcheck.explicit.sample import instance
 from accordant.native.engine import Engine, Limits, Stop
 from accordant.native.source import write
 from accordant_runtime.contract import Effects, Message, Module, NodeId
@@ -26,6 +25,7 @@ from accordant_runtime.step import (
     answered,
 )
 
+from benchmarks.sample_instance import instance
 from tests.native.instances import ROOT
 from tests.runtime.building import model_of, module_of
 

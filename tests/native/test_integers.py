@@ -18,7 +18,6 @@ from accordant.frontend import compile_file, compile_source
 from accordant.model.system import Model
 from accordant.model.term import INT, Apply, Not, Or, Quantified, Var
 from accordant.modelcheck.explicit.breadth_first import EvaluatedVisit, NativeVisit
-from accordant.modelcheck.explicit.sample import instance
 from accordant.modelcheck.interactive import Path as Steps
 from accordant.modelcheck.interactive import small_scope
 from accordant.modelcheck.liveness import eventually, labelled, possible
@@ -29,6 +28,7 @@ from accordant.native.roam import Roamer
 from accordant.native.source import write
 from accordant.verdict import Impossible, Possible, Reachable, Unknown
 
+from benchmarks.sample_instance import instance
 from tests.end_to_end.declarations import WITH_INTEGERS
 from tests.end_to_end.specs import specs
 from tests.native.instances import taken

@@ -15,7 +15,6 @@ from accordant.model.system import Model
 from accordant.model.term import INT
 from accordant.modelcheck.explicit.breadth_first import EvaluatedVisit, NativeVisit
 from accordant.modelcheck.explicit.exhaustive import begin
-from accordant.modelcheck.explicit.sample import instance
 from accordant.modelcheck.interactive import small_scope
 from accordant.modelcheck.liveness import eventually, labelled, possible
 from accordant.modelcheck.novelty.search import NoveltySearch
@@ -26,6 +25,7 @@ from accordant.native.roam import Roamer
 from accordant.native.source import write
 from accordant.verdict import Impossible, Possible, Reachable, Unknown
 
+from benchmarks.sample_instance import instance
 from tests.native.instances import ROOT, taken
 from tests.native.test_integers import written
 

@@ -7,13 +7,13 @@ from dataclasses import replace
 import pytest
 from accordant.finite.steps.priority import HandlerPriority
 from accordant.modelcheck.explicit.breadth_first import NativeVisit
-from accordant.modelcheck.explicit.sample import instance
 from accordant.modelcheck.instances.scope import sized_sorts
 from accordant.native.build import TooLarge
 from accordant.native.engine import Engine, Limits, Stop
 from accordant.native.source import write
 from accordant.native.symmetry import symmetric_sorts
 
+from benchmarks.sample_instance import instance
 from tests.native import test_integers
 from tests.native.instances import model_of, taken
 from tests.native.test_states import ONE, ROWS, sizes_of

@@ -14,13 +14,13 @@ from accordant.finite.steps.successors import machine
 from accordant.finite.structure import Structure, Value
 from accordant.model.system import Model
 from accordant.model.term import Sort
-from accordant.modelcheck.explicit.sample import instance
 from accordant.native.build import TooLarge
 from accordant.native.engine import Engine, Limits, Stop
 from accordant.native.layout import Layout
 from accordant.native.source import write
 from accordant.native.symmetry import symmetric_sorts
 
+from benchmarks.sample_instance import instance
 from tests.native.instances import SPECS, model_of, taken
 
 TABLE = Path(__file__).parent / "states.txt"

@@ -7,9 +7,9 @@ from accordant.finite.domains.collections import Range
 from accordant.finite.structure import Structure
 from accordant.model.term import Sort
 from accordant.modelcheck.explicit.breadth_first import NativeVisit
-from accordant.modelcheck.explicit.sample import instance
 from accordant.native.engine import Limits, Stop
 
+from benchmarks.sample_instance import instance
 from tests.compiling import model_of
 
 SPEC = """protocol Maps

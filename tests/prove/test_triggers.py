@@ -91,7 +91,7 @@ def test_a_long_disjunction_is_taken_apart_without_saying_more() -> None:
 
 
 def test_the_terms_of_a_pattern_are_alive_when_z3_reads_them(monkeypatch):
-    """From Python 3.12 on, a caller no longer holds the arguments of `f(*temporary)`."""
+    """A caller does not hold the arguments of `f(*temporary)`."""
     made, alive = [], []
     translate, make_pattern = Translator.term, z3.z3.Z3_mk_pattern
 

@@ -4,7 +4,7 @@ import asyncio
 import datetime as dt
 import enum
 from dataclasses import dataclass
-from typing import Any, ClassVar, Generic, TypeVar
+from typing import Any, ClassVar
 
 import msgspec
 import pytest
@@ -17,8 +17,6 @@ from accordant_runtime.replicated.errors import outcome, raised
 from accordant_runtime.replicated.user_objects import encoding as state
 from accordant_runtime.replicated.user_objects import shapes
 from accordant_runtime.replicated.user_objects.objects import ObjectMachine, ObjectSnapshots
-
-T = TypeVar("T")
 
 
 def moved(instance: object, old: Class, new: Class, *, live: bool = True) -> Any:
@@ -97,7 +95,7 @@ def test_new_calls_and_payloads_keep_fields_and_derived_attributes() -> None:
 
 
 @dataclass
-class Box(Generic[T]):
+class Box[T]:
     value: T
 
 

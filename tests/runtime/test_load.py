@@ -76,14 +76,6 @@ def test_a_module_that_breaks_the_contract(
 NUMBER = "\n_FORMAT: Final = 1\n"
 
 
-def test_a_module_of_0_9_0_has_no_format_number_and_loads(tmp_path: Path) -> None:
-    text, _ = compiled(PAXOS)
-    assert NUMBER in text
-    path = tmp_path / "paxos.py"
-    path.write_text(text.replace(NUMBER, "\n"))
-    assert load(path).PROTOCOL == "Paxos"
-
-
 def test_a_module_of_a_later_format_is_refused(tmp_path: Path) -> None:
     assert MODULE_FORMAT == FORMAT
     path = tmp_path / "paxos.py"
@@ -98,7 +90,7 @@ def test_an_older_module_is_refused_with_the_command_that_rebuilds_it(tmp_path: 
     spec = shutil.copy(PAXOS, folder / "paxos.accord")
     assert main(["build", str(spec), "--output", str(folder / "out"), "--unproved"]) == 0
     path = folder / "out" / "paxos.py"
-    path.write_text(path.read_text().replace(NUMBER, "\n").replace("\n__all__", "\n_all"))
+    path.write_text(path.read_text().replace(NUMBER, "\n"))
     with pytest.raises(LoadError, match="older than") as caught:
         load(path)
     _, *arguments = shlex.split(str(caught.value).split("`")[1])

@@ -1,7 +1,6 @@
 """What links, clocks, quorums of a set, shared constants and objects become in the checked tree."""
 
 from pathlib import Path
-from typing import TypeVar
 
 import pytest
 from accordant.diagnostics import Code, Diagnostics, Source
@@ -12,8 +11,6 @@ from accordant.typecheck.tree.types import INT, MapType, QuorumType, TupleType
 
 from tests.compiling import compile_spec
 from tests.typecheck.loading import checked_file, checked_text, codes_of
-
-_Node = TypeVar("_Node")
 
 LINKED = """
 {top}
@@ -34,7 +31,7 @@ def linked(formula: str) -> str:
     return LINKED.format(top="network fifo", words="") + f"safety s: {formula}\n"
 
 
-def only(kind: type[_Node], tree: object) -> _Node:
+def only[Node](kind: type[Node], tree: object) -> Node:
     (found,) = (node for node in checked.walk(tree) if isinstance(node, kind))
     return found
 

@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, TypeAlias, TypeVar
+from typing import Any
 
 from accordant_common.errors import AccordantError
 
@@ -16,14 +16,12 @@ from accordant.document.status import UNFINISHED
 from accordant.errors import InternalError, UsageError
 from accordant.native.build import using_cores
 from accordant.pipeline.calls import Call, Extras
+lazy from accordant.document.common import Document
+lazy from accordant.document.proofs import Verification
+lazy from accordant.document.schema import encode
+lazy from accordant.report.text.verify import provisional_lines
 
-if TYPE_CHECKING:
-    from accordant.document.common import Document
-    from accordant.document.proofs import Verification
-
-Callback: TypeAlias = Callable[[Progress], object]
-_Input = TypeVar("_Input")
-_Settings = TypeVar("_Settings")
+type Callback = Callable[[Progress], object]
 
 _LOCK = threading.RLock()
 
@@ -78,21 +76,17 @@ class Observed(Call):
 
 
 def _data(load: Callable[[], Verification]) -> dict[str, Any]:
-    from accordant.document.schema import encode
-
     return encode(load())
 
 
 def _provisional_text(load: Callable[[], Verification] | None) -> str:
-    from accordant.report.text.verify import provisional_lines
-
     return "" if load is None else "".join(f"{line}\n" for line in provisional_lines(load()))
 
 
-def run(
-    pipeline: Callable[[_Input, _Settings, Call], object],
-    given: _Input,
-    settings: _Settings,
+def run[Input, Settings](
+    pipeline: Callable[[Input, Settings, Call], object],
+    given: Input,
+    settings: Settings,
     progress: Callback | None,
 ) -> Any:
     """Run a pipeline, and return its last result."""

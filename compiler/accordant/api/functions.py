@@ -3,7 +3,9 @@
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from pathlib import Path
 from types import ModuleType
-from typing import TYPE_CHECKING, Any, Literal, cast
+from typing import Any, Literal, cast
+
+lazy from accordant_runtime.schedule import Schedule
 
 from accordant import library
 from accordant.api.calls import Callback, calling, run
@@ -40,12 +42,9 @@ from accordant.options.settings import (
     ValidateSettings,
     VerifySettings,
 )
-
-if TYPE_CHECKING:
-    from accordant_runtime.schedule import Schedule
-
-    from accordant.conformance.logs.files import Mapper
-    from accordant.testing.model_based.cast import Player
+lazy from accordant.conformance.logs.files import Mapper
+lazy from accordant.pipeline.verify import verify_specs
+lazy from accordant.testing.model_based.cast import Player
 
 
 def verify(
@@ -104,8 +103,6 @@ def results_of_verify(
         cache = ResultCache(settings, paths)
         stored = [result for path in paths if (result := cache.find(path)) is not None]
         if len(stored) < len(paths):
-            from accordant.pipeline.verify import verify_specs
-
             verify_specs(paths, settings, call, cache.store)
         else:
             for result in stored:

@@ -10,7 +10,6 @@ import json
 import re
 from collections.abc import Iterable
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from accordant_common.text_files import TextError, decode
 
@@ -22,9 +21,10 @@ from accordant.native.build import compiler
 from accordant.options.settings import VerifySettings
 from accordant.pipeline.calls import Extras, Warnings
 from accordant.pipeline.upgrades.earlier_specs import earlier_specs
-
-if TYPE_CHECKING:
-    from accordant.document.common import Document
+lazy from accordant.document import schema
+lazy from accordant.document.common import Document
+lazy from accordant.syntax.parser import source_of
+lazy from accordant.typecheck.names.imports import imported
 
 _IRRELEVANT = frozenset({"jobs", "workers", "cache", "quick"})
 """Settings on which no stored verdict depends. One that `quick` has cut short is not stored."""
@@ -78,8 +78,6 @@ def lookup(
     text, data, rendered = json.loads(entry)
 
     def load() -> Document:
-        from accordant.document import schema
-
         return schema.decode(data)
 
     extras = Extras(Source(str(path), decode(content)), Warnings(*rendered), settings.details)
@@ -108,9 +106,6 @@ def _imports(path: Path, content: bytes | None) -> list[str]:
     """Return the texts of the files that a spec imports. Most specs need no parser for that."""
     if content is None or not re.search(rb"\bimport\b", content):
         return []
-    from accordant.syntax.parser import source_of
-    from accordant.typecheck.names.imports import imported
-
     try:
         return [source.text for source in imported(source_of(str(path), decode(content)))]
     except TextError:

@@ -8,6 +8,7 @@ from dataclasses import dataclass, field
 from functools import cached_property
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, ClassVar, Literal
+lazy from html import escape
 
 from accordant.document.status import EXIT_CODES
 from accordant.errors import UsageError
@@ -15,14 +16,22 @@ from accordant.options.kinds import one_of
 from accordant.options.settings import MODES
 from accordant.pipeline.calls import Extras
 from accordant.version import VERSION
+lazy from accordant.document import audit, coverage, histories, modules, proofs, runs
+lazy from accordant.document.modules import Build
+lazy from accordant.document.schema import encode
+lazy from accordant.report.ci.documents import document
+lazy from accordant.report.ci.outcome import Outcome
+lazy from accordant.report.html.document import Document, Part, Spec, Tone
+lazy from accordant.report.html.write import html
+lazy from accordant.report.render import outcomes, part, text
+lazy from accordant.report.text.build import unconfirmed
+lazy from accordant.report.text.layout import WIDTH
 
 if TYPE_CHECKING:
     from accordant_runtime.schedule import Schedule
 
     from accordant.conformance import Violation
     from accordant.document import common
-    from accordant.report.ci.outcome import Outcome
-    from accordant.report.html.document import Part, Tone
     from accordant.validation.result import Check
     from accordant.verdict import Status
 
@@ -57,22 +66,15 @@ class Result:
     @cached_property
     def text(self) -> str:
         """The report that the command prints."""
-        from accordant.report.render import text
-
         return text(self._document, self._extras.details)
 
     @cached_property
     def data(self) -> Mapping[str, Any]:
         """What the command prints with `--json`."""
-        from accordant.document.schema import encode
-
         return encode(self._document)
 
     def html(self) -> str:
         """Return the report as a self-contained HTML page."""
-        from accordant.report.html.document import Document
-        from accordant.report.html.write import html
-
         return html(Document(self.command, VERSION, (part_of(self),), ""))
 
     def junit(self) -> str:
@@ -84,8 +86,6 @@ class Result:
         return self._for_ci("sarif")
 
     def _for_ci(self, format: str) -> str:
-        from accordant.report.ci.documents import document
-
         return document(format, outcomes_of(self), self.exit_code, str(self.file), Path.cwd())
 
     def __bool__(self) -> bool:
@@ -99,8 +99,6 @@ class Result:
 
     def _repr_html_(self) -> str:
         """Return the HTML report for a notebook, in a frame that isolates its style and script."""
-        from html import escape
-
         style = "width:100%;height:40em;border:0;resize:vertical"
         page = escape(self.html())
         return f'<iframe sandbox="allow-scripts" style="{style}" srcdoc="{page}"></iframe>'
@@ -108,9 +106,6 @@ class Result:
 
 def part_of(result: Result) -> Part:
     """Return a result's section of an HTML report, which may hold several."""
-    from accordant.report.html.document import Spec
-    from accordant.report.render import part
-
     spec, steps = result._extras.spec, result._extras.steps
     tone: Tone = "good" if result.ok else "bad" if result.exit_code == 1 else "open"
     shown = None if spec is None else Spec(spec.path, spec.text)
@@ -119,27 +114,18 @@ def part_of(result: Result) -> Part:
 
 def is_partly_checked(result: Result) -> bool:
     """Whether a result is that of a module with an undecided recheck or validation."""
-    from accordant.document.modules import Build
-    from accordant.report.text.build import unconfirmed
-
     return isinstance(result._document, Build) and bool(unconfirmed(result._document))
 
 
 def text_of(result: Result, width: int) -> str:
     """Return a result's text, with paragraphs that are no wider than a screen."""
-    from accordant.report.text.layout import WIDTH
-
     if width >= WIDTH:
         return result.text
-    from accordant.report.render import text
-
     return text(result._document, result._extras.details, width)
 
 
 def outcomes_of(result: Result) -> list[Outcome]:
     """Return a result's entries of a JUnit or SARIF report, which may hold several results."""
-    from accordant.report.render import outcomes
-
     return outcomes(result._document)
 
 
@@ -499,8 +485,6 @@ def result_of(document: common.Document, extras: Extras) -> Result:
 
 def _attributes(d: common.Document, own: dict[str, Any]) -> tuple[type[Result], dict[str, Any]]:
     """Return the class of a document's result, and its attributes; `own` are no data."""
-    from accordant.document import audit, coverage, histories, modules, proofs, runs
-
     match d:
         case proofs.Verification():
             return VerifyResult, own

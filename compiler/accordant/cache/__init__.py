@@ -11,7 +11,10 @@ the present question: a digest of all the data that the prover was given, and of
 import json
 from collections.abc import Callable, Iterable, Set
 from pathlib import Path
-from typing import Any, TypeAlias, TypeVar
+from typing import Any
+lazy import importlib.metadata
+
+lazy import msgspec
 
 from accordant.cache.keys import key_of, program_key
 from accordant.cache.store import Store, default_directory
@@ -24,9 +27,8 @@ ENCODER = "4"
 _PROOFS = 8  # of one label that are kept, the latest first
 _HINTS = 4
 
-_Value = TypeVar("_Value")
 
-Seal: TypeAlias = Callable[[frozenset[str]], str]
+type Seal = Callable[[frozenset[str]], str]
 """Gives the key of everything that a proof from a core depends on."""
 
 
@@ -36,8 +38,6 @@ def _same(core: frozenset[str]) -> str:
 
 def solver_version() -> str:
     """Return the solver's version, without loading it; empty if it is not installed."""
-    import importlib.metadata
-
     try:
         return importlib.metadata.version("z3-solver")
     except importlib.metadata.PackageNotFoundError:
@@ -93,17 +93,13 @@ class Cache:
         """Return where the prover notes its failed attempts at a task; see `RunCache`."""
         return {}
 
-    def get(self, key: str, kind: type[_Value]) -> _Value | None:
+    def get[Value](self, key: str, kind: type[Value]) -> Value | None:
         """Return the result that this program has `put` under a key, or None."""
-        import msgspec
-
         content = self._store.read("proofs", f"{self._version} {key}")
         return None if content is None else msgspec.json.decode(content, type=kind)
 
     def put(self, key: str, result: object) -> None:
         """Store a result that depends on nothing but its key, and so not on the time available."""
-        import msgspec
-
         self._store.write("proofs", f"{self._version} {key}", msgspec.json.encode(result))
 
     def _read(self, digest: str) -> list[tuple[frozenset[str], str]]:
@@ -158,7 +154,7 @@ class RunCache(Cache):
             return self._lasting.failures(digest)
         return self._failures.setdefault(digest, {})
 
-    def get(self, key: str, kind: type[_Value]) -> _Value | None:
+    def get[Value](self, key: str, kind: type[Value]) -> Value | None:
         """See `Cache`."""
         return self._lasting.get(key, kind) if self._lasting else None
 

@@ -19,6 +19,8 @@ from pathlib import Path
 
 from accordant_common import PACKAGES
 
+lazy from accordant.diagnostics import Span
+
 _SOURCES = (".py", ".lark", ".c", ".h")
 _SOLVERS = {"z3": "z3_solver", "pysat": "python_sat"}
 
@@ -39,8 +41,6 @@ class Keys:
     """
 
     def __init__(self, noted: type | None = None) -> None:
-        from accordant.diagnostics import Span
-
         self._span, self._noted = Span, noted
         self._bits: dict[object, int] = {}  # for each noted value
         # By identity: terms share subterms, and `==` skips some fields. Each value is kept alive.

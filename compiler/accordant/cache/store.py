@@ -16,11 +16,12 @@ from collections.abc import Callable, Iterator
 from contextlib import suppress
 from hashlib import sha256
 from pathlib import Path
-from typing import IO, Literal, NamedTuple, TypeAlias
+from typing import IO, Literal, NamedTuple
 
 from accordant_common.files import drafting
+lazy from platformdirs import user_cache_path
 
-Kind: TypeAlias = Literal["proofs", "reports", "native", "states"]
+type Kind = Literal["proofs", "reports", "native", "states"]
 
 KINDS: dict[Kind, str] = {
     "proofs": "{0}/{1}.json",
@@ -47,8 +48,6 @@ def default_directory() -> Path:
     named = os.environ.get("ACCORDANT_CACHE")
     if named:
         return Path(named)
-    from platformdirs import user_cache_path
-
     found = user_cache_path("accordant", appauthor=False)
     return found if found.is_absolute() else Path.home() / ".cache" / "accordant"
 

@@ -4,13 +4,13 @@ import math
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, replace
 from itertools import islice, product
-from typing import Final, Literal, TypeAlias
+from typing import Final, Literal
 
 from accordant.proofcheck import smtlib
 from accordant.proofcheck.instances import Ground
 from accordant.proofcheck.smtlib import Expr
 
-Lists: TypeAlias = Literal["order", "positions", "all"]
+type Lists = Literal["order", "positions", "all"]
 
 _MOST_CASES: Final = 200
 
@@ -24,7 +24,7 @@ class Clause:
     is_law: bool = False
 
 
-Instance: TypeAlias = tuple[Clause, Mapping[str, Expr]]
+type Instance = tuple[Clause, Mapping[str, Expr]]
 """A clause, and terms for its variables."""
 
 

@@ -3,13 +3,12 @@
 from collections.abc import Iterable, Mapping, Set
 from dataclasses import dataclass
 from graphlib import CycleError, TopologicalSorter
-from typing import TypeAlias
 
 from accordant.model.claims import assertions_of_code
 from accordant.model.system import Model
 from accordant.verdict import FactProved, Induction, ObligationResult, Proved, Report
 
-Cores: TypeAlias = Mapping[tuple[str, str | None], frozenset[str]]
+type Cores = Mapping[tuple[str, str | None], frozenset[str]]
 """The hypotheses that the prover used, by claim and action; no action for the initial state."""
 
 COROLLARY = ""

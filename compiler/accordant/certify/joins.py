@@ -6,13 +6,13 @@ instance that needs another value of a function counts as false, and as one that
 
 from collections.abc import Callable, Iterator, Mapping, Set
 from dataclasses import dataclass, field
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 from accordant.certify.clauses import Clause, Clauses
 from accordant.proofcheck.smtlib import Expr, Signature
 
-Row: TypeAlias = tuple[Any, ...]
-Evaluator: TypeAlias = Callable[[Mapping[str, Any]], Any]
+type Row = tuple[Any, ...]
+type Evaluator = Callable[[Mapping[str, Any]], Any]
 
 _INFIX: Final = {"=": "==", "iff": "==", "div": "//", "mod": "%"}
 

@@ -11,6 +11,8 @@ from accordant.model.system import Model
 from accordant.proofcheck.certificate import Evidence, Proof
 from accordant.proofcheck.encoding import Encoder
 from accordant.proofcheck.obligations import Obligation
+lazy from accordant.certify.drafts import Draft
+lazy from accordant.certify.evidence import Finder
 
 
 @dataclass(frozen=True)
@@ -27,9 +29,6 @@ class Renewed:
         """Yield evidence until the checker is content."""
         if (listed := self.proof.obligations.get(obligation.name)) is not None:
             yield listed
-        from accordant.certify.drafts import Draft
-        from accordant.certify.evidence import Finder  # loads Z3
-
         uses = listed.uses if listed else tuple(obligation.hypotheses)
         finder = Finder(self.model, Draft({}, self.proof.omitted), None, self.solver, uses)
         yield from finder(obligation, encoder, until)

@@ -5,7 +5,6 @@ from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
 from functools import lru_cache, partial
 from pathlib import Path
-from typing import TYPE_CHECKING, TypeAlias
 
 from msgspec.structs import replace
 
@@ -38,11 +37,9 @@ from accordant.proofcheck.check import Options, Task, Verdict, check
 from accordant.proofcheck.obligations import Subject
 from accordant.proofcheck.whole import SPEC, Checked, Progress, label
 from accordant.verdict import Induction, LivenessProof, Report
+lazy from accordant.upgrade import Composed
 
-if TYPE_CHECKING:
-    from accordant.upgrade import Composed
-
-_Problem: TypeAlias = tuple[Subject, drafts.Draft]
+type _Problem = tuple[Subject, drafts.Draft]
 
 
 def certify(

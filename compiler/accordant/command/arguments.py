@@ -4,7 +4,7 @@ import argparse
 from collections.abc import Sequence
 from dataclasses import MISSING, fields
 from pathlib import Path
-from typing import Any, NoReturn, TypeVar
+from typing import Any, NoReturn
 
 from accordant_common.command_line import parser as shared
 
@@ -12,8 +12,6 @@ from accordant.errors import UsageError
 from accordant.options.kinds import CACHE, FLAG
 from accordant.options.settings import Settings
 from accordant.version import VERSION
-
-_Settings = TypeVar("_Settings", bound=Settings)
 
 
 class Parser(shared.Parser):
@@ -53,7 +51,7 @@ class Parser(shared.Parser):
         self.add_argument("--no-annotations", **off, help="do not print annotations")
 
 
-def settings_of(kind: type[_Settings], options: argparse.Namespace, **others: object) -> _Settings:
+def settings_of[S: Settings](kind: type[S], options: argparse.Namespace, **others: object) -> S:
     """Return the settings that a command line stands for; `others` replace some of its values."""
     cache = {"cache": False} if getattr(options, "no_cache", False) else {}
     return kind.of(vars(options) | cache | others)

@@ -4,9 +4,10 @@ import sys
 from argparse import Namespace
 from collections.abc import Callable, Sequence
 from contextlib import AbstractContextManager
-from typing import Any, TypeVar
+from typing import Any
 
 from accordant_common.errors import without_passwords
+lazy from accordant_runtime.groups import is_label
 
 from accordant.api.calls import run
 from accordant.api.functions import results_of_verify
@@ -19,16 +20,15 @@ from accordant.interrupts import INTERRUPTED, interruptible
 from accordant.options import settings
 from accordant.pipeline.calls import Call
 from accordant.report.text.plurals import plural
+lazy from accordant.pipeline.check_log import check_log, is_recording
 
-_Settings = TypeVar("_Settings", bound=settings.Settings)
 
-
-def _run(
+def _run[Settings: settings.Settings](
     options: Namespace,
     command: str,
-    pipeline: Callable[[Any, _Settings, Call], object],
+    pipeline: Callable[[Any, Settings, Call], object],
     given: object,
-    kind: type[_Settings],
+    kind: type[Settings],
 ) -> int:
     """Run a pipeline that uses a solver in this process, on the `given` input."""
     with output(options, command) as shown, interruptible(), _whole_command(options):
@@ -140,7 +140,6 @@ def _players(given: Sequence[str]) -> dict[str, str] | None:
 
 def check_trace(options: Namespace) -> int:
     """Run `accordant check-trace`, on traces or on another program's logs."""
-    from accordant.pipeline.check_log import check_log, is_recording
     from accordant.pipeline.check_trace import check_trace
 
     files, nodes = options.files, ",".join(getattr(options, "nodes", ())) or None
@@ -175,8 +174,6 @@ def check_history(options: Namespace) -> int:
 
 def audit(options: Namespace) -> int:
     """Run `accordant audit`."""
-    from accordant_runtime.groups import is_label
-
     from accordant.pipeline.audit.command import audit
 
     names = options.services[::2]

@@ -7,16 +7,15 @@ import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from datetime import timedelta
-from typing import TYPE_CHECKING, Final, TextIO
+from typing import Final, TextIO
 
 from accordant_common.text_files import printable
+lazy from rich.console import Console
+lazy from rich.live import Live
+lazy from rich.text import Text
 
 from accordant.document.status import EXIT_CODES
 from accordant.report.text.layout import cut, folded
-
-if TYPE_CHECKING:
-    from rich.live import Live
-    from rich.text import Text
 
 _GREEN, _RED, _YELLOW = 32, 31, 33
 _COLOURS: Final = {
@@ -79,9 +78,6 @@ class Bar(Silent):
     """
 
     def __init__(self, title: str) -> None:
-        # Imported here: a command whose output is piped shows no bar and need not load it.
-        from rich.console import Console
-
         self._title, self._start = title, time.monotonic()
         self._state: tuple[int, int | None, str] = 0, None, ""
         self._preview: list[Text] = []
@@ -89,8 +85,6 @@ class Bar(Silent):
         self.live = self._new_live()
 
     def _new_live(self) -> Live:
-        from rich.live import Live
-
         # The result goes to standard output all the same, which may be a file.
         return Live(
             console=self._console,
@@ -105,14 +99,10 @@ class Bar(Silent):
 
     def preview(self, text: Callable[[], str]) -> None:
         """Show a text in place of the last one."""
-        from rich.text import Text
-
         lines = folded(text(), self._console.width).splitlines()
         self._preview = [Text(printable(line)) for line in lines]
 
     def _screen(self) -> Text:
-        from rich.text import Text
-
         lines = self._preview
         room = max(0, self._console.height - 2)  # what scrolls out of the window cannot be erased
         if len(lines) > room:
@@ -120,8 +110,6 @@ class Bar(Silent):
         return Text("\n", no_wrap=True, overflow="ellipsis").join([*lines, self._line()])
 
     def _line(self) -> Text:
-        from rich.text import Text
-
         (done, total, text), seconds = self._state, int(time.monotonic() - self._start)
         count = f"{done:,} " if done and total is None else ""
         if total is not None and total > 1:  # a phase with one part has nothing to count

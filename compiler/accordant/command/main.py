@@ -16,18 +16,23 @@ import os
 import sys
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, nullcontext
-from typing import TYPE_CHECKING
 
 from accordant_common import hangups
 from accordant_common.command_line.script_folder import drop_script_folder
 from accordant_common.command_line.streams import discard, errors_deferred
 from accordant_common.errors import without_passwords
 from accordant_runtime.products.table import PRODUCTS
+lazy from accordant_runtime.products import main as products
 
 from accordant.interrupts import INTERRUPTED, end_now, whole_process
-
-if TYPE_CHECKING:
-    from accordant.diagnostics import SpecError
+lazy from accordant.api.process import check_limits, rare_collections
+lazy from accordant.command.console import color
+lazy from accordant.command.options import command_line
+lazy from accordant.command.publish import run_published
+lazy from accordant.deadline import OutOfTime, last_resort
+lazy from accordant.diagnostics import SpecError
+lazy from accordant.diagnostics.render import render
+lazy from accordant.errors import InternalError, UsageError
 
 INPUT_ERROR = 2
 UNKNOWN = 3
@@ -53,8 +58,6 @@ def main(arguments: Sequence[str] | None = None) -> int:
         hangups.defer()  # before the imports, which take a while
     given = sys.argv[1:] if arguments is None else arguments
     if given and given[0] in PRODUCTS:
-        from accordant_runtime.products import main as products
-
         return products.main(arguments, "accordant")
     # Python has no stream where the caller has closed one; these stay open to the end.
     sys.stdout = sys.stdout or open(os.devnull, "w")  # noqa: SIM115  open until exit
@@ -62,9 +65,6 @@ def main(arguments: Sequence[str] | None = None) -> int:
     try:
         # With arguments we run inside another program, whose process is not ours to end.
         with whole_process() if arguments is None else nullcontext():
-            from accordant.api.process import rare_collections
-            from accordant.deadline import last_resort
-
             with rare_collections(), last_resort(_give_up if arguments is None else None):
                 with _private_files() if _ON_USERS_DATA.intersection(given[:1]) else nullcontext():
                     code = _run(arguments)
@@ -105,9 +105,6 @@ def _give_up() -> None:
 
 def report_errors(error: SpecError) -> int:
     """Print the errors of a spec, and return the exit code for them."""
-    from accordant.command.console import color
-    from accordant.diagnostics.render import render
-
     sys.stderr.write(render(error.diagnostics, color=color(sys.stderr), most=MOST_ERRORS))
     if sys.stderr.isatty():  # programs read the last line, which counts the errors
         first = error.diagnostics[0].code.value
@@ -116,13 +113,6 @@ def report_errors(error: SpecError) -> int:
 
 
 def _run(arguments: Sequence[str] | None) -> int:
-    from accordant.api.process import check_limits
-    from accordant.command.options import command_line
-    from accordant.command.publish import run_published
-    from accordant.deadline import OutOfTime
-    from accordant.diagnostics import SpecError
-    from accordant.errors import InternalError, UsageError
-
     for stream in (sys.stdout, sys.stderr):
         if isinstance(stream, io.TextIOWrapper):
             # A terminal that cannot show a letter of a spec shows its number instead.

@@ -17,6 +17,8 @@ from accordant.diagnostics import SpecError
 from accordant.document.status import EXIT_CODES, UNFINISHED
 from accordant.report.html.file import PageFile, page_file
 from accordant.report.text.layout import folded
+lazy from accordant.describe.common import error
+lazy from accordant.document.schema import encode
 
 
 class Output:
@@ -136,9 +138,6 @@ def print_json(
     The list of `verify` is printed only if it is complete, or ends with the error.
     """
     if isinstance(failure, SpecError | OutOfTime) and (command == "verify" or not documents):
-        from accordant.describe.common import error
-        from accordant.document.schema import encode
-
         given = vars(options)
         first = given["files"][0] if "files" in given else given.get("file") or given["module"]
         documents = [*documents, encode(error(failure, first))]

@@ -11,15 +11,16 @@ import os
 import sys
 from collections.abc import Callable, Iterable
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from accordant.deadline import OutOfTime
 from accordant.diagnostics import SpecError
 from accordant.errors import InternalError, UsageError
 from accordant.interrupts import INTERRUPTED
-
-if TYPE_CHECKING:  # most runs need none of this
-    from accordant.report.ci.outcome import Outcome
+lazy from accordant.describe.common import diagnostics
+lazy from accordant.report.ci.annotations import annotate
+lazy from accordant.report.ci.documents import document
+lazy from accordant.report.ci.outcome import Outcome
+lazy from accordant.report.ci.verify import of_diagnostics
 
 FORMATS = ("junit", "sarif")
 
@@ -52,15 +53,11 @@ class Publisher:
     def write(self, exit_code: int) -> None:
         """Write all reports. Raises `UsageError` if one can't be written."""
         if self._annotate:
-            from accordant.report.ci.annotations import annotate
-
             # Where results go to another program, it is not to read these.
             sys.stderr.write(annotate(self.outcomes, _root()))
         self._write(self.outcomes, exit_code)
 
     def _begin(self, options: argparse.Namespace) -> None:
-        from accordant.report.ci.outcome import Outcome
-
         inputs = {path.resolve() for path in self._inputs}
         page = getattr(options, "report", None)
         seen: dict[Path, str] = {} if page is None else {page.resolve(): "report"}
@@ -77,8 +74,6 @@ class Publisher:
         self._write([unfinished], INTERRUPTED, beginning=True)
 
     def _write(self, outcomes: list[Outcome], exit_code: int, *, beginning: bool = False) -> None:
-        from accordant.report.ci.documents import document
-
         subject = str(self._inputs[0]) if self._inputs else None
         for name, path in self._files.items():
             try:
@@ -132,13 +127,8 @@ def run_published(run: Callable[[argparse.Namespace], int], options: argparse.Na
 
 def _ending(error: BaseException) -> tuple[int, Iterable[Outcome]]:
     """Return the exit code and the outcomes of a command that has ended early."""
-    from accordant.report.ci.outcome import Outcome
-
     match error:
         case SpecError():
-            from accordant.describe.common import diagnostics
-            from accordant.report.ci.verify import of_diagnostics
-
             return 2, of_diagnostics(diagnostics(error.diagnostics))
         case KeyboardInterrupt():
             message = "interrupted: claims that are not listed are undecided"

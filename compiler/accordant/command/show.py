@@ -8,14 +8,13 @@ from accordant.describe.proofs.verify import cycles
 from accordant.frontend import compile_file
 from accordant.model.system import Model
 from accordant.model.text import show
+lazy from accordant.prove.encoding.relational import relationalise
 
 
 def run(options: argparse.Namespace) -> int:
     """Print the model, its encoding for the solver, or the fragment report."""
     model = compile_file(options.file).model
     if options.encoding:
-        from accordant.prove.encoding.relational import relationalise
-
         sys.stdout.write(show(relationalise(model)))
     elif options.fragment:
         print("\n".join(_fragment(model)))

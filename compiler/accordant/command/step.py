@@ -20,6 +20,7 @@ from accordant.modelcheck.interactive import Offer
 from accordant.pipeline.calls import Call
 from accordant.pipeline.stepping import Stepper
 from accordant.report.text.plurals import plural
+lazy from accordant.command.step_web import serve
 
 _SHOWN = 30
 """How many steps are listed at once."""
@@ -46,8 +47,6 @@ def run(options: argparse.Namespace) -> int:
     with progress("searching", enabled=options.counterexample is not None) as bar:
         stepper = Stepper(options.file, options.size, options.counterexample, _Searching(bar))
     if options.web:
-        from accordant.command.step_web import serve
-
         return serve(stepper, options.port)
     session = _Session(stepper)
     session.begin()

@@ -17,7 +17,7 @@ from collections.abc import Hashable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from itertools import combinations, product
 from math import comb
-from typing import Any, TypeAlias, assert_never, cast
+from typing import Any, assert_never, cast
 
 from accordant_common.errors import AccordantError
 from accordant_runtime.contract import Message, Module, NodeId, Role
@@ -71,7 +71,7 @@ from accordant.model.sorts import (
 from accordant.model.system import Action
 from accordant.model.term import BOOL, INT, Sort, Symbol, Var
 
-Rows: TypeAlias = dict[Symbol, dict[Row, Hashable]]
+type Rows = dict[Symbol, dict[Row, Hashable]]
 """The meaning of symbols at some rows; of a relation the rows of which it holds, with True."""
 
 

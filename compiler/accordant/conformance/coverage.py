@@ -7,14 +7,14 @@ that were taken, the events that no handler took, and those that an assumption o
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
-from typing import TypeAlias, assert_never
+from typing import assert_never
 
 from accordant.conformance.actions import trigger_name
 from accordant.model import system
 from accordant.model.system import Action, Model
 from accordant.model.term import symbols_of
 
-Event: TypeAlias = tuple[str, str, str]
+type Event = tuple[str, str, str]
 """What handlers react to: a role, a kind of event, and the name of a message, request or timer."""
 
 

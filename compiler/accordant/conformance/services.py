@@ -15,7 +15,7 @@ Each group of a service is an object of its own. Their orders are found separate
 from collections import Counter, defaultdict
 from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
-from typing import Any, Final, NamedTuple, NoReturn, TypeAlias
+from typing import Any, Final, NamedTuple, NoReturn
 
 from accordant_runtime.calls import Call, Calls, Task, Values, fields
 from accordant_runtime.codec import Codec, CodecError
@@ -280,7 +280,7 @@ class _Recorded(_Service):
         return f"its record {state + 1}, of {self.labels[state][0]}, is of no call in the traces"
 
 
-_Placed: TypeAlias = tuple[int, Made, _Choices | None]
+type _Placed = tuple[int, Made, _Choices | None]
 """The time at which a call runs, with its choices; or at which it is delayed, with None."""
 
 

@@ -7,7 +7,7 @@ and for integers, which have no carrier, when a formula first asks for them.
 from collections.abc import Callable, Collection, Hashable, Iterator, Mapping, Sequence
 from functools import partial
 from itertools import islice, product
-from typing import TYPE_CHECKING, Any, TypeAlias
+from typing import Any
 
 from accordant_runtime.contract import Module
 from accordant_runtime.shared import SharedConstant, shared_value
@@ -36,13 +36,11 @@ from accordant.model.layout import (
 )
 from accordant.model.system import Model
 from accordant.model.term import BOOL, INT, Number, Sort, Symbol, subterms
+lazy from accordant.finite.runs.mutable_state import LiveState
 
-if TYPE_CHECKING:
-    from accordant.finite.runs.mutable_state import LiveState
-
-_Rows: TypeAlias = dict[Symbol, dict[Row, Hashable]]
-_Store: TypeAlias = Callable[[Stored, Any, Row], _Rows]
-_Carriers: TypeAlias = Mapping[Sort, Sequence[Hashable]]
+type _Rows = dict[Symbol, dict[Row, Hashable]]
+type _Store = Callable[[Stored, Any, Row], _Rows]
+type _Carriers = Mapping[Sort, Sequence[Hashable]]
 
 
 class SharedRows:
@@ -164,7 +162,7 @@ def decoded(flat: Flat, shape: Shape, columns: Iterator[Any]) -> Any:
             return next(columns)
 
 
-_Ask: TypeAlias = Callable[[Mapping[int, Hashable]], None]
+type _Ask = Callable[[Mapping[int, Hashable]], None]
 
 
 class _Function(LiveFunction):

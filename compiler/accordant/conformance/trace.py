@@ -35,7 +35,7 @@ from collections import Counter, deque
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
-from typing import Literal, NoReturn, TypeAlias, Union, cast
+from typing import Literal, NoReturn, cast
 
 from accordant_runtime.calls import services
 from accordant_runtime.codec import Codec, CodecError
@@ -161,7 +161,7 @@ class Unfinished:
     calls: Mapping[str, Counts] = field(default_factory=dict)
 
 
-TraceVerdict: TypeAlias = Union[Conforms, Deviates, Unfinished]
+type TraceVerdict = Conforms | Deviates | Unfinished
 
 
 @dataclass(frozen=True, slots=True)
@@ -218,7 +218,7 @@ def _with_services(
     for trace, one in incarnations:
         if one.gap:  # calls may be missing
             return Unfinished(0, total, "gap", Place(trace.node, trace.path, one.line, 0, None))
-    traces, failures = dict(recording.traces), list[Union[Deviates, Unfinished]]()
+    traces, failures = dict(recording.traces), list[Deviates | Unfinished]()
     for name in services(module):
         try:
             steps = found.steps(name, lambda: options.goes_on(0, total))
@@ -275,7 +275,7 @@ class _Changed:
     kind: Literal["upgrade", "rollback"]
 
 
-_Event: TypeAlias = Union[RecordedStep, _Crashed, _Restarted, _Changed]
+type _Event = RecordedStep | _Crashed | _Restarted | _Changed
 
 
 class _Running:

@@ -4,18 +4,16 @@ import os
 import shlex
 import subprocess
 from collections.abc import Iterable
-from typing import TYPE_CHECKING, TypedDict
+from typing import TypedDict
 
 from msgspec import convert, to_builtins
 
 from accordant.describe.counterexamples.calls import title
 from accordant.diagnostics import Diagnostic, Severity, Span, SpecError
 from accordant.document import common as doc
-
-if TYPE_CHECKING:
-    from accordant.frontend import Compiled
-    from accordant.model.system import Model
-    from accordant.verdict import DeepBound
+lazy from accordant.frontend import Compiled
+lazy from accordant.model.system import Model
+lazy from accordant.verdict import DeepBound
 
 
 class Header(TypedDict):

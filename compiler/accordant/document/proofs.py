@@ -1,7 +1,7 @@
 """The documents of `verify`, `infer` and `check-proof`."""
 
 from collections.abc import Iterator
-from typing import Any, Literal, TypeAlias
+from typing import Any, Literal
 
 from accordant.document.common import (
     Action,
@@ -20,7 +20,7 @@ from accordant.document.common import (
 )
 from accordant.document.common import Finding as Finding
 
-Cause: TypeAlias = Literal[
+Cause = Literal[
     "out_of_time",
     "out_of_memory",
     "too_many_states",

@@ -1,14 +1,14 @@
 """The JSON encoding of documents, and its JSON Schema, which docs/reports.schema.json holds."""
 
 from collections.abc import Mapping
-from typing import Any, TypeAlias
+from typing import Any
 
 import msgspec
 
 from accordant.document import audit, coverage, histories, lemmas, modules, proofs, runs
 from accordant.document.common import SCHEMA_VERSION, Error, Record
 
-Printed: TypeAlias = (
+Printed = (
     proofs.Verification
     | proofs.Inference
     | lemmas.LemmaTrial

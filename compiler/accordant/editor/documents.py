@@ -14,7 +14,7 @@ from collections.abc import Callable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from functools import cached_property
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from lsprotocol import types
 
@@ -25,8 +25,6 @@ from accordant.editor.incremental import glance
 from accordant.editor.text import Shift, Text
 from accordant.emit.indexing.scans import Note
 from accordant.typecheck.names.uses import Place
-
-T = TypeVar("T")
 
 _PAUSE: Final = 0.2
 """Seconds without a change before a text is analysed, unless somebody waits for that."""
@@ -87,7 +85,7 @@ class Analyst:
                 thread = ctypes.c_ulong(self._thread.ident or 0)
                 ctypes.pythonapi.PyThreadState_SetAsyncExc(thread, ctypes.py_object(_GivenUp))
 
-    async def do(self, work: Callable[[], T]) -> T:
+    async def do[T](self, work: Callable[[], T]) -> T:
         """Return what `work` returns, when it has been its turn. Who is cancelled ends it."""
         loop = asyncio.get_running_loop()
         future: asyncio.Future[T] = loop.create_future()

@@ -10,19 +10,17 @@ import threading
 from collections.abc import Awaitable, Callable, Mapping
 from functools import cached_property
 from importlib import import_module
-from typing import TYPE_CHECKING, Any, Final, TypeAlias
+from typing import Any, Final
 
 from lsprotocol import types
 from pygls.lsp.server import LanguageServer
 
 from accordant.editor.capabilities import CANCEL, LEGEND, REPORT, SHOW, VERIFY
 from accordant.version import VERSION
+lazy from accordant.editor.session import Known, Session
 
-if TYPE_CHECKING:
-    from accordant.editor.session import Known, Session
-
-_News: TypeAlias = "Callable[[Session, Any], None]"
-_Question: TypeAlias = Callable[..., Awaitable[Any]]
+type _News = Callable[[Session, Any], None]
+type _Question = Callable[..., Awaitable[Any]]
 
 _SWITCH: Final = 0.0005
 """Seconds after which the analysis makes way for an answer."""
@@ -107,8 +105,6 @@ class _Loader:
     @cached_property
     def session(self) -> Session:
         """The one session of this server."""
-        from accordant.editor.session import Session
-
         return Session(self._server, self._known)
 
 

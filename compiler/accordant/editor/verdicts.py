@@ -3,7 +3,7 @@
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 from accordant.diagnostics import Span
 from accordant.document import schema
@@ -16,7 +16,7 @@ from accordant.report.text.outlines import outline_of
 from accordant.syntax import tree
 from accordant.typecheck.names.mentions import nodes
 
-Data: TypeAlias = Mapping[str, Any]
+type Data = Mapping[str, Any]
 """The report on one spec, as `accordant verify --json` prints it."""
 
 _STATUSES: Final = {

@@ -8,7 +8,9 @@ depends on the order of hashes.
 Read `module` first.
 """
 
-from accordant_common.lazy import lazy_exports
+lazy from accordant.emit.interface.upgrades import Previous
+lazy from accordant.emit.module import emit
+lazy from accordant.emit.output import write_module
+lazy from accordant.emit.python.names import module_name
 
-# `check` and `verify` need only `scans`.
-__getattr__, __dir__ = lazy_exports(__name__)
+__all__ = ["Previous", "emit", "module_name", "write_module"]

@@ -702,7 +702,7 @@ def _union(name: str, members: list[str]) -> list[str]:
 def _imports(text: str, keywords: bool) -> Iterator[str]:
     """Yield the imports of what a module uses; without `keywords`, `KW_ONLY` is a spec's name."""
     used = set(_WORD.findall(text)) - (set() if keywords else {"KW_ONLY"})
-    yield "from __future__ import annotations"
+    yield "from __future__ import annotations"  # the validator says why it needs that
     yield ""
     if "enum" in used:
         yield "import enum"

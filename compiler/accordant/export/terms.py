@@ -9,7 +9,7 @@ Every expression is total, so the order of evaluation does not matter.
 import re
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
-from typing import TypeAlias, assert_never
+from typing import assert_never
 
 from accordant.export import notation as tla
 from accordant.export.notation import Expression
@@ -23,7 +23,7 @@ from accordant.model.sorts import ListSort, MapSort, OrderedSort, QuorumSort, Se
 from accordant.model.system import Content
 from accordant.model.term import BOOL, Apply, Term, Var, conjunction, conjuncts, free_variables
 
-Scope: TypeAlias = Mapping[Var, Expression]
+type Scope = Mapping[Var, Expression]
 """What the variables in scope stand for."""
 
 
@@ -49,8 +49,8 @@ class Bind:
         return tla.enclosed("", [Expression(tla.within(*pair)) for pair in pairs], "").text
 
 
-Definitions: TypeAlias = dict[str, Expression]
-Plan: TypeAlias = list[Bind | Definitions | list[Expression]]
+type Definitions = dict[str, Expression]
+type Plan = list[Bind | Definitions | list[Expression]]
 """Bounds, definitions and tests, each in the scope of those before it."""
 
 

@@ -8,12 +8,12 @@ only the range of an instance (see `domains.collections`).
 from collections.abc import Iterable, Mapping
 from functools import lru_cache
 from itertools import chain
-from typing import Any, TypeAlias
+from typing import Any
 
 from accordant.finite.structure import Row, Value
 
-ListValue: TypeAlias = tuple[Row, ...]
-MapValue: TypeAlias = frozenset[tuple[Row, Row]]
+type ListValue = tuple[Row, ...]
+type MapValue = frozenset[tuple[Row, Row]]
 
 
 @lru_cache(maxsize=256)

@@ -9,7 +9,7 @@ show only the relevant state; no verdict depends on it.
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import islice
-from typing import Final, TypeAlias, assert_never
+from typing import Final, assert_never
 
 from accordant.finite.evaluate import environments, evaluate
 from accordant.finite.structure import Row, Structure, Value
@@ -39,11 +39,11 @@ from accordant.model.term import (
     symbols_of,
 )
 
-Cell: TypeAlias = tuple[Symbol, Row]
+type Cell = tuple[Symbol, Row]
 """A row of a symbol. The empty row stands for all of them."""
 
-Environment: TypeAlias = Mapping[Var, Value]
-_Case: TypeAlias = tuple[Term, Environment]
+type Environment = Mapping[Var, Value]
+type _Case = tuple[Term, Environment]
 
 _CHOICES: Final = 4
 """How many of the operands or instances that each decide a formula are compared."""

@@ -3,15 +3,15 @@
 import math
 from collections.abc import Hashable, Mapping, Set
 from dataclasses import dataclass
-from typing import Final, TypeAlias
+from typing import Final
 
 from accordant.model.term import Sort, Symbol
 
-Value: TypeAlias = Hashable
+type Value = Hashable
 """An element of a carrier. Members of enums are their names, Booleans are `bool`s, every
 other element may be any hashable value."""
 
-Row: TypeAlias = tuple[Value, ...]
+type Row = tuple[Value, ...]
 
 OTHER: Final = math.inf
 """As a key, every integer or list that has no entry of its own."""

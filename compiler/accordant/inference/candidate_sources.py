@@ -5,7 +5,6 @@ from abc import abstractmethod
 from collections.abc import Collection, Iterable, Mapping
 from contextlib import suppress
 from dataclasses import replace
-from typing import Generic
 
 from msgspec import structs
 
@@ -15,7 +14,7 @@ from accordant.inference.backward.argument import has_universal_premise
 from accordant.inference.backward.policies import CompiledSamples, FewSamples, Policy
 from accordant.inference.backward.reachability import Search
 from accordant.inference.backward.walks import DeepWalks
-from accordant.inference.ledger import Claimed, L
+from accordant.inference.ledger import Claimed, Stated
 from accordant.inference.lemma import Lemma
 from accordant.inference.logs.lists import ListLog, appended_lists
 from accordant.inference.logs.shape import recognise
@@ -55,7 +54,7 @@ _DEEP, _COMPILED = 1.0, 40_000
 """The work for the first samples of the backward search, and the most of a compiled instance."""
 
 
-class _Selecting(Source, Generic[L]):
+class _Selecting[L: Stated](Source):
     """A source whose candidates go through a `Selection`."""
 
     credit = 30.0  # these mostly succeed or end by then

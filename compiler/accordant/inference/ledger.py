@@ -5,7 +5,7 @@ discharged and it is closed under that graph, which `self_supporting` finds as a
 """
 
 from collections.abc import Hashable, Iterable, Iterator
-from typing import Generic, Protocol, TypeAlias, TypeVar
+from typing import Protocol
 
 from accordant.deadline import Deadline
 from accordant.inference.lemma import Lemma
@@ -24,12 +24,10 @@ class Stated(Hashable, Protocol):
         """The lemma as a closed formula."""
 
 
-L = TypeVar("L", bound=Stated)
-
-Claimed: TypeAlias = Property | Assertion | L
+type Claimed[L: Stated] = Property | Assertion | L
 
 
-class Ledger(Generic[L]):
+class Ledger[L: Stated]:
     """The proofs about one model. Those that are `derived` follow from lemmas without a step."""
 
     def __init__(self, model: Model, deadline: Deadline) -> None:

@@ -6,7 +6,6 @@ samples, and proved if anything depends on them.
 
 import hashlib
 from collections.abc import Iterable, Iterator, Sequence
-from typing import TypeAlias
 
 import msgspec
 
@@ -14,7 +13,7 @@ from accordant.cache import Cache
 from accordant.inference.atoms.atom import Atom
 from accordant.inference.lemma import Lemma, Part
 
-_Kept: TypeAlias = list[list[tuple[str, tuple[int, ...], bool]]]
+type _Kept = list[list[tuple[str, tuple[int, ...], bool]]]
 """For each literal of each lemma: the digest of its atom, its variables, and its sign."""
 
 

@@ -1,12 +1,9 @@
 """The rule that ends inference when nothing has improved for a while."""
 
 from collections.abc import Sequence
-from typing import TYPE_CHECKING
 
 from accordant.deadline import Deadline
-
-if TYPE_CHECKING:
-    from accordant.inference.source import Source
+lazy from accordant.inference.source import Source
 
 _PATIENCE = 60.0
 """The usual work without an improvement. The backward search has gone 40 before it succeeded."""

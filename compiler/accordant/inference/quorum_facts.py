@@ -10,7 +10,6 @@ Needed by benchmarks/edits/election.accord.
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass
 from itertools import combinations_with_replacement
-from typing import TypeAlias
 
 from accordant.cache import Cache
 from accordant.inference.printing.names import snake
@@ -37,7 +36,7 @@ from accordant.prove.lemmas.spec_names import declared_names
 from accordant.prove.quorums.facts import prove_fact
 from accordant.verdict import FactProved
 
-_About: TypeAlias = "tuple[frozenset[Sort], int, bool]"
+type _About = tuple[frozenset[Sort], int, bool]
 
 
 @dataclass(frozen=True, slots=True)

@@ -5,7 +5,7 @@ All sources start from these. Some extend a row, as by the request that a vote a
 
 from collections.abc import Callable, Iterable, Iterator
 from itertools import chain, islice, product
-from typing import Literal, TypeAlias
+from typing import Literal
 
 from accordant.inference.shapes import argument_shapes, cases_of
 from accordant.model.formulas.forms import replace
@@ -17,7 +17,7 @@ from accordant.model.term import FALSE, TRUE, Apply, Sort, Symbol, Term, Var, sy
 _CASES = 32
 """The most combinations of the cases of the options and unions in one row."""
 
-Split: TypeAlias = Literal["", "fields", "unions"]
+type Split = Literal["", "fields", "unions"]
 """Where to split into cases: nowhere, at optional fields, or at all options and unions."""
 
 

@@ -11,7 +11,7 @@ from functools import cache
 from msgspec import structs
 
 from accordant.deadline import Deadline
-from accordant.inference.ledger import Claimed, L, Ledger
+from accordant.inference.ledger import Claimed, Ledger, Stated
 from accordant.inference.lemma import Lemma
 from accordant.model.system import Assertion, Model, Property
 from accordant.prove.goals import Task
@@ -20,7 +20,7 @@ from accordant.prove.solvers.attempts import Attempt
 from accordant.verdict import Obligation
 
 
-class Selection(Ledger[L], Fixpoint[Claimed[L], Task]):
+class Selection[L: Stated](Ledger[L], Fixpoint[Claimed[L], Task]):
     """Proves the `wanted` claims of a model. A subclass chooses hypotheses and attempts.
 
     `dropped` has the task at which each claim failed. `false`: those that an execution violates.
@@ -175,6 +175,6 @@ class Selection(Ledger[L], Fixpoint[Claimed[L], Task]):
         return sorted(lemmas_of(claims), key=self._price, reverse=True)
 
 
-def lemmas_of(claims: Iterable[Claimed[L]]) -> list[L]:
+def lemmas_of[L: Stated](claims: Iterable[Claimed[L]]) -> list[L]:
     """Return the claims that are not the spec's own."""
     return [claim for claim in claims if not isinstance(claim, Property | Assertion)]

@@ -3,7 +3,7 @@
 from collections.abc import Callable, Iterator, Sequence
 from functools import partial
 from itertools import groupby, zip_longest
-from typing import Final, NamedTuple, TypeAlias
+from typing import Final, NamedTuple
 
 from accordant.interpreter import domains, unknowns
 from accordant.interpreter.patterns import matcher
@@ -27,7 +27,7 @@ from accordant.interpreter.values import (
 )
 from accordant.syntax import tree
 
-Loop: TypeAlias = Callable[[Frame, Run], Iterator[Value]]
+type Loop = Callable[[Frame, Run], Iterator[Value]]
 """Yields the result of a body, or an `Undecided`, for each binding of some variables."""
 _LONGEST: Final = 5000
 

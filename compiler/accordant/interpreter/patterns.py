@@ -1,12 +1,11 @@
 """Patterns."""
 
 from collections.abc import Callable, Sequence
-from typing import TypeAlias
 
 from accordant.interpreter.values import ANY, Type, Value
 from accordant.syntax import tree
 
-Matcher: TypeAlias = Callable[[Value, dict[str, Value]], bool]
+type Matcher = Callable[[Value, dict[str, Value]], bool]
 """Tests a value, and assigns the names that the pattern binds."""
 
 

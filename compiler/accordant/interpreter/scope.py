@@ -9,7 +9,7 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import singledispatch
 from types import MappingProxyType
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from accordant.interpreter.spec import Spec, called, named
 from accordant.interpreter.state import Frame
@@ -26,7 +26,7 @@ from accordant.interpreter.values import (
 )
 from accordant.syntax import tree
 
-Run: TypeAlias = Callable[[Frame], Value]
+type Run = Callable[[Frame], Value]
 
 
 class Code(NamedTuple):

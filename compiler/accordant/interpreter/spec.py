@@ -4,7 +4,7 @@ import os
 from collections.abc import Container, Iterator, Sequence
 from fractions import Fraction
 from itertools import count
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 from msgspec.structs import replace
 
@@ -15,7 +15,6 @@ from accordant.syntax import load, parse, tree
 from accordant.syntax.library_files import imported_path
 from accordant.syntax.library_services import Offer, libraries, offers, with_services
 
-_Node = TypeVar("_Node")
 _NOT_IMPORTED = (
     tree.RoleDeclaration,
     tree.SignatureDeclaration,
@@ -29,7 +28,7 @@ OF_SERVICES = ("lands", "public")
 _UNNAMED = (tree.PropertyDeclaration, tree.ScenarioDeclaration, tree.ByzantineDeclaration)
 
 
-def walk(node: object, kind: type[_Node]) -> Iterator[_Node]:
+def walk[Node](node: object, kind: type[Node]) -> Iterator[Node]:
     """Yield the nodes of one class in a syntax tree."""
     stack = [node]
     while stack:
@@ -259,7 +258,7 @@ class Spec:
             names |= {"the sender": origin} | ({event.sender.text: origin} if event.sender else {})
         return names
 
-    def all(self, kind: type[_Node]) -> list[_Node]:
+    def all[Node](self, kind: type[Node]) -> list[Node]:
         """Return the declarations of one class."""
         return [d for d in self.declared.values() if isinstance(d, kind)]
 

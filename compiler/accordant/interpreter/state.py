@@ -3,7 +3,7 @@
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from fractions import Fraction
-from typing import Any, Final, NamedTuple, TypeAlias
+from typing import Any, Final, NamedTuple
 
 from accordant.diagnostics import Span
 from accordant.interpreter.values import Type, Undecided, Value
@@ -16,7 +16,7 @@ class Group(NamedTuple):
     name: Value
 
 
-Holder: TypeAlias = int | str | Group
+type Holder = int | str | Group
 """Who has a variable: a node, an object (by name), an instance of a service, or `SHARED`."""
 SHARED: Final = ""
 
@@ -26,10 +26,10 @@ PHASE: Final = "node phase"  # new, up or down
 CLOCK: Final = "exact clock"  # in milliseconds
 TASKS: Final = "running tasks"  # by name and keys, each a `Task`
 
-Choose: TypeAlias = Callable[[str, Type, Sequence[Value]], Value]
+type Choose = Callable[[str, Type, Sequence[Value]], Value]
 """Decides a `pick`, `ask`, `min`, `max` or `fresh`, given that word, the type and some possible
 values. Also whether an abandoned call is `lost`, and if not, its identity as a `call`."""
-Position: TypeAlias = tuple[Callable[["Frame", Value], Value] | None, Value]
+type Position = tuple[Callable[[Frame, Value], Value] | None, Value]
 """An entry of a task's stack: a block, loop or `try`, and where it is; or None, at an `await`."""
 
 

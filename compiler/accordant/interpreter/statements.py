@@ -13,7 +13,6 @@ from dataclasses import replace
 from functools import singledispatch
 from itertools import count, islice, takewhile
 from math import floor
-from typing import TypeAlias
 
 from accordant.diagnostics import Span
 from accordant.interpreter import expressions, operations
@@ -36,9 +35,9 @@ from accordant.interpreter.values import (
 )
 from accordant.syntax import tree
 
-Effect: TypeAlias = tuple[Run, dict[str, Type]]
+type Effect = tuple[Run, dict[str, Type]]
 """What a statement does, and the names that it binds for the rest of its block."""
-_Write: TypeAlias = Callable[[Frame, Value], None]
+type _Write = Callable[[Frame, Value], None]
 
 
 class Disabled(Exception):

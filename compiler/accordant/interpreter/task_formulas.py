@@ -4,7 +4,7 @@ A name that a task binds in several places is undecided while one of them is in 
 """
 
 from collections.abc import Callable, Iterator
-from typing import Any, TypeAlias
+from typing import Any
 
 from accordant.interpreter.scope import Code, Scope, constant, packed, undecided
 from accordant.interpreter.spec import Async, Site, Spec, awaited, called, named, numbered, walk
@@ -26,7 +26,7 @@ from accordant.interpreter.values import (
 )
 from accordant.syntax import tree
 
-_Member: TypeAlias = tuple[Type, Callable[[Task], Value]]
+type _Member = tuple[Type, Callable[[Task], Value]]
 """The type of a part of a task, and how to read it. That gives None where the task lacks it."""
 
 

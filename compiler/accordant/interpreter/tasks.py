@@ -10,7 +10,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from functools import partial
 from math import floor
-from typing import Any, TypeAlias
+from typing import Any
 
 from msgspec import structs
 
@@ -42,7 +42,7 @@ from accordant.interpreter.statements import (
 from accordant.interpreter.values import ANY, BOOL, INT, Map, Type, Undefined, Value, components
 from accordant.syntax import tree
 
-Row: TypeAlias = tuple[Value, ...]
+type Row = tuple[Value, ...]
 
 _EFFECTS: Any = (
     tree.Assign,

@@ -15,11 +15,11 @@ No value holds a string, so sets are iterated in the same order in every process
 
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, replace
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 from accordant.diagnostics import Span
 
-Value: TypeAlias = Any
+type Value = Any
 
 
 class Undecided(Exception):

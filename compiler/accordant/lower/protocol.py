@@ -92,6 +92,7 @@ from accordant.model.term import (
 from accordant.typecheck.code.questions import answer_keys
 from accordant.typecheck.rules.active_domain import with_guards
 from accordant.typecheck.tree import checked, find_nodes
+lazy from accordant.model.liveness_rule import reduced
 
 
 def lower(protocol: checked.Protocol) -> Model:
@@ -211,8 +212,6 @@ def lower(protocol: checked.Protocol) -> Model:
             assert claim.span is not None
             raise SpecError((Diagnostic(Code.UNKNOWN_ROLE, message, claim.span, help_),))
     for claim in (one for one in model.eventualities if one.proof):
-        from accordant.model.liveness_rule import reduced
-
         reduced(model, claim)  # only the rule knows whether each step has the right form
     return without_unused_sorts(model) if storage.compares_sets else model
 

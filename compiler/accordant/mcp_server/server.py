@@ -6,7 +6,7 @@ import tempfile
 from contextlib import suppress
 from inspect import getdoc
 from pathlib import Path
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 import anyio
 import msgspec
@@ -22,7 +22,7 @@ from accordant.library.topics import section
 from accordant.mcp_server.tools import TOOLS, Answer, Explain, Guide, Job, SoFar, fields, no_verdict
 from accordant.version import VERSION
 
-_Message: TypeAlias = str | SoFar | Answer
+type _Message = str | SoFar | Answer
 """What a job writes: what it is doing, what it knows, or its result."""
 
 GRACE = 14.0

@@ -1,11 +1,11 @@
 """The tools' arguments and their answer. Docstrings and descriptions are what an agent reads."""
 
-from typing import Annotated, Any, Final, NamedTuple, TypeAlias
+from typing import Annotated, Any, Final, NamedTuple
 
 from msgspec import Meta, Struct, to_builtins
 
-_Size: TypeAlias = Annotated[int, Meta(ge=0)]
-_Count: TypeAlias = Annotated[int, Meta(ge=1)]
+type _Size = Annotated[int, Meta(ge=0)]
+type _Count = Annotated[int, Meta(ge=1)]
 
 
 class Tool(Struct, frozen=True, forbid_unknown_fields=True):

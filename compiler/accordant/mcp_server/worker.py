@@ -34,6 +34,8 @@ from accordant.mcp_server.reach import reach
 from accordant.mcp_server.tools import Answer, SoFar, no_verdict
 from accordant.options.settings import SimulateSettings
 from accordant.report.text.verify import provisional_lines
+lazy from accordant.mcp_server import lemmas
+lazy from accordant.pipeline.simulation.simulate import simulate
 
 _MOST_ERRORS = 20
 
@@ -123,16 +125,12 @@ def _answer(job: tools.Job, jobs: int | None, progress: Callback) -> Answer:
             report = result.warnings + result.text
             return Answer(result.status, reach(schema.decode(dict(result.data))), report)
         case tools.TryLemmas():
-            from accordant.mcp_server import lemmas
-
             return lemmas.answer(spec, job, jobs, progress)
         case tools.Explore():
             result = functions.explore(
                 spec, size=job.size, time=job.timeout, itf=scratch, progress=progress
             )
         case tools.Simulate():
-            from accordant.pipeline.simulation.simulate import simulate
-
             # The code is generated here, so that no Python from the folder ever runs.
             built = functions.build(spec, output=scratch, unproved=True, timeout=job.timeout)
             module = Path(built.data["module"])

@@ -10,15 +10,13 @@ parts in order. *Stored* shapes describe where a variable is kept.
 
 from collections.abc import Iterable, Iterator, Sequence
 from itertools import islice
-from typing import Literal, TypeAlias, TypeVar, Union
+from typing import Literal
 
 from msgspec import Struct
 
 from accordant.diagnostics import Span
 from accordant.diagnostics.placed import Placed
 from accordant.model.term import BOOL, Sort, Symbol, Term
-
-_Column = TypeVar("_Column")
 
 
 class Leaf(Struct, frozen=True):
@@ -55,16 +53,16 @@ class Variant(Struct, frozen=True):
             return (True,)
         return tuple(case.record or "" for case in self.cases if isinstance(case, Product))
 
-    def split(
-        self, payload: Sequence[_Column]
-    ) -> Iterator[tuple[str | bool, Flat, tuple[_Column, ...]]]:
+    def split[Column](
+        self, payload: Sequence[Column]
+    ) -> Iterator[tuple[str | bool, Flat, tuple[Column, ...]]]:
         """Yield each case's label, shape and share of the columns after the tag."""
         columns = iter(payload)
         for label, case in zip(self.labels, self.cases, strict=True):
             yield label, case, tuple(islice(columns, len(leaves(case))))
 
 
-Flat: TypeAlias = Union[Leaf, Product, Variant]
+type Flat = Leaf | Product | Variant
 
 
 def leaves(shape: Flat) -> tuple[Sort, ...]:
@@ -137,9 +135,7 @@ class StoredVariant(Struct, frozen=True):
     shape: Variant
 
 
-Stored: TypeAlias = Union[
-    StoredLeaf, StoredProduct, StoredOption, StoredSet, StoredMap, StoredVariant
-]
+type Stored = StoredLeaf | StoredProduct | StoredOption | StoredSet | StoredMap | StoredVariant
 
 
 class VariableLayout(Placed, frozen=True):
@@ -232,9 +228,9 @@ class SignatureLayout(Placed, frozen=True):
         """Whether its options have tag columns, instead of a history per combination."""
         return any(None in history.present for history in self.histories)
 
-    def split(
-        self, history: History, row: Sequence[_Column]
-    ) -> Iterator[tuple[FieldLayout, _Column | bool, tuple[_Column, ...]]]:
+    def split[Column](
+        self, history: History, row: Sequence[Column]
+    ) -> Iterator[tuple[FieldLayout, Column | bool, tuple[Column, ...]]]:
         """Yield each field of a row, its tag column (or whether it is present), and its leaves."""
         columns = iter(row[1 + (history.receiver is not None) :])
         present = iter(history.present)

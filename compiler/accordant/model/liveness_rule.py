@@ -36,7 +36,6 @@ awaited, and when the tail can begin with an empty network.
 
 from collections.abc import Sequence
 from itertools import groupby
-from typing import TypeAlias
 
 from msgspec.structs import replace
 
@@ -64,7 +63,7 @@ from accordant.model.term import (
     symbols_of,
 )
 
-_Named: TypeAlias = Sequence[tuple[str, ProofStep]]
+type _Named = Sequence[tuple[str, ProofStep]]
 """Written steps, each with the name of its obligations."""
 
 _RULES = {

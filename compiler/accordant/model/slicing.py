@@ -18,7 +18,7 @@ These two are not trusted: inference searches in them, and its lemmas are verifi
 from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence, Set
 from itertools import islice
-from typing import Any, TypeAlias, TypeVar
+from typing import Any
 
 from msgspec import Struct
 from msgspec.structs import astuple, replace
@@ -74,13 +74,11 @@ from accordant.model.term import (
     symbols_of,
 )
 
-_Field: TypeAlias = tuple[str, str, int]
+type _Field = tuple[str, str, int]
 """A column of a message, request or output: its name, that of the field, and the field's leaf."""
 
-_Edge: TypeAlias = tuple[Set[Symbol], Set[Symbol]]
+type _Edge = tuple[Set[Symbol], Set[Symbol]]
 """A dependency: a cone with any of the first symbols has all of the second."""
-
-_Item = TypeVar("_Item")
 
 
 def _cone(roots: Iterable[Symbol], edges: Sequence[_Edge]) -> set[Symbol]:
@@ -570,7 +568,7 @@ class Slice:
         return replace(signature, fields=tuple(fields), histories=tuple(histories))
 
 
-def _without(row: Sequence[_Item], places: Collection[int]) -> tuple[_Item, ...]:
+def _without[Item](row: Sequence[Item], places: Collection[int]) -> tuple[Item, ...]:
     return tuple(item for place, item in enumerate(row) if place not in places)
 
 
@@ -610,10 +608,7 @@ def _stored(stored: Stored, kept: Collection[Symbol]) -> Stored | None:
     return stored if all(symbol in kept for symbol in symbols_in(stored)) else None
 
 
-_Product = TypeVar("_Product", Product, StoredProduct)
-
-
-def _product(whole: _Product, change: Callable[[Any], object]) -> _Product | None:
+def _product[P: (Product, StoredProduct)](whole: P, change: Callable[[Any], object]) -> P | None:
     parts = [*map(change, whole.parts)]
     gone = [place for place, part in enumerate(parts) if part is None]
     if len(gone) == len(parts):

@@ -11,7 +11,7 @@ a default, so mypy reports each place that a new kind leaves open.
 - `truncated`: an instance holds only some of its elements, and a missing one can block a step.
 """
 
-from typing import TypeAlias, TypeVar, Union, final
+from typing import final
 
 from accordant.diagnostics import Span
 from accordant.diagnostics.placed import Placed
@@ -164,7 +164,14 @@ class MapSort(_Declared, frozen=True):
         return () if self.value is None else leaves(self.value)
 
 
-DeclaredSort: TypeAlias = Union[
-    RoleSort, OpaqueSort, OrderedSort, EnumSort, QuorumSort, SetSort, IntegerSort, ListSort, MapSort
-]
-SortKind = TypeVar("SortKind", bound=DeclaredSort)
+type DeclaredSort = (
+    RoleSort
+    | OpaqueSort
+    | OrderedSort
+    | EnumSort
+    | QuorumSort
+    | SetSort
+    | IntegerSort
+    | ListSort
+    | MapSort
+)

@@ -18,7 +18,7 @@ quorums of what is no node, and `set T.member` elements to a set; `faulty R` hol
 nodes of a role with Byzantine faults that are faulty.
 """
 
-from typing import ClassVar, Literal, TypeAlias, Union
+from typing import ClassVar, Literal
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -44,7 +44,6 @@ from accordant.model.sorts import (
     EnumSort,
     OrderedSort,
     RoleSort,
-    SortKind,
 )
 from accordant.model.term import (
     BOOL,
@@ -203,9 +202,7 @@ class Forged(Struct, frozen=True):
     fields: tuple[FieldParameters, ...]
 
 
-Trigger: TypeAlias = Union[
-    Received, Requested, TimedOut, Started, Recovered, Crashed, Forged, Ticked
-]
+type Trigger = Received | Requested | TimedOut | Started | Recovered | Crashed | Forged | Ticked
 
 
 class Choice(Struct, frozen=True):
@@ -234,7 +231,7 @@ class Elements(Struct, frozen=True):
     formula: Term
 
 
-EffectKind: TypeAlias = Literal["send", "output", "arm", "arm if idle", "disarm"]
+type EffectKind = Literal["send", "output", "arm", "arm if idle", "disarm"]
 
 
 class Iteration(Struct, frozen=True):
@@ -274,7 +271,7 @@ class Branch(Placed, frozen=True):
     span: Span
 
 
-Compared: TypeAlias = tuple[tuple[Term, Span], ...]
+type Compared = tuple[tuple[Term, Span], ...]
 """The comparisons of integers that some code or claim makes, each with its place in the spec."""
 
 
@@ -709,7 +706,7 @@ class Model(Struct, frozen=True):
         """Return the roles, and whether each has exactly one node."""
         return tuple((d.sort, d.the is not None) for d in self.sorts_of(RoleSort))
 
-    def sorts_of(self, kind: type[SortKind]) -> list[SortKind]:
+    def sorts_of[SortKind: DeclaredSort](self, kind: type[SortKind]) -> list[SortKind]:
         """Return the declarations of one kind, in order."""
         return [d for d in self.sorts if isinstance(d, kind)]
 

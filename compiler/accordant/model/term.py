@@ -7,7 +7,7 @@ what was asked for in every structure.
 
 from collections.abc import Iterable, Iterator
 from functools import lru_cache
-from typing import Literal, TypeAlias, Union, assert_never, final
+from typing import Literal, assert_never, final
 
 from msgspec import Struct
 
@@ -31,7 +31,7 @@ INT = Sort("int value")
 """The mathematical integers. The name is no identifier, since a spec may declare a type `int`."""
 
 
-SymbolKind: TypeAlias = Literal[
+type SymbolKind = Literal[
     "less", "zero", "owner", "the", "member", "met", "parameter",  # the fields of a `DeclaredSort`
     "variable", "phase", "sent", "requested", "output", "counted", "repeated", "before", "other",
     "step",  # whether a property with `old` has held for all steps so far
@@ -223,7 +223,7 @@ class Number(_Node, frozen=True):
         return INT
 
 
-Operator: TypeAlias = Literal["+", "-", "*", "//", "%"]
+Operator = Literal["+", "-", "*", "//", "%"]
 
 
 @final
@@ -272,7 +272,7 @@ class Sum(_Node, frozen=True):
         return INT
 
 
-Function: TypeAlias = Literal[
+Function = Literal[
     "empty", "unit", "entry", "+", "slice", "length", "at", "get", "contains", "prefix"
 ]  # fmt: skip
 
@@ -319,10 +319,10 @@ class Join(_Node, frozen=True):
         return self.body.sort
 
 
-Term: TypeAlias = Union[
-    Var, Truth, Element, Apply, Equal, Not, And, Or, Implies, Iff, Ite, Quantified,
-    Number, Arithmetic, AtMost, Sum, Operation, Join,
-]  # fmt: skip
+Term = (
+    Var | Truth | Element | Apply | Equal | Not | And | Or | Implies | Iff | Ite | Quantified
+    | Number | Arithmetic | AtMost | Sum | Operation | Join
+)  # fmt: skip
 
 TRUE = Truth(True)
 FALSE = Truth(False)

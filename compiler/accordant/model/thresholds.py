@@ -1,7 +1,7 @@
 """Quorums, fault limits and facts, and the linear arithmetic of their thresholds."""
 
 from collections.abc import Iterator
-from typing import Literal, TypeAlias, Union
+from typing import Literal
 
 from msgspec import Struct
 
@@ -31,7 +31,7 @@ class Arithmetic(Struct, frozen=True):
     right: Linear
 
 
-Linear: TypeAlias = Union[Number, Quantity, Arithmetic]
+type Linear = Number | Quantity | Arithmetic
 
 
 class Comparison(Struct, frozen=True):
@@ -49,7 +49,7 @@ class Boolean(Struct, frozen=True):
     operands: tuple[Condition, ...]
 
 
-Condition: TypeAlias = Union[Comparison, Boolean]
+type Condition = Comparison | Boolean
 
 
 def leaves(part: Condition | Linear) -> Iterator[Number | Quantity]:

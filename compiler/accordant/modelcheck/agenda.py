@@ -8,7 +8,6 @@ order: no report relies on it.
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
 from itertools import chain
-from typing import Generic, TypeVar
 
 from accordant.modelcheck.instances.scope import Scope
 from accordant.turns import Share, Turns
@@ -16,11 +15,9 @@ from accordant.turns import Share, Turns
 _CHECKS = 2
 """After so many checks for induction that gave no answer, there are no more."""
 
-_Result = TypeVar("_Result")
-
 
 @dataclass(eq=False, slots=True, kw_only=True)
-class Entry(Share[_Result]):
+class Entry[Result](Share[Result]):
     """The search of an instance.
 
     `attempts`: how many have ended. `finished`: no bug is left to find there. `busy`: an attempt
@@ -39,11 +36,11 @@ class Entry(Share[_Result]):
         self.busy = False
 
 
-class Agenda(Generic[_Result]):
+class Agenda[Result]:
     """The `entries` of one search. `search` makes the turns of an instance."""
 
-    def __init__(self, search: Callable[[Scope], Turns[_Result]], planned: Iterable[Scope]) -> None:
-        self.entries: dict[Scope, Entry[_Result]] = {}
+    def __init__(self, search: Callable[[Scope], Turns[Result]], planned: Iterable[Scope]) -> None:
+        self.entries: dict[Scope, Entry[Result]] = {}
         self._search = search
         self._planned: Iterator[Scope] = iter(planned)
         self._with_counterexample: list[Scope] = []
@@ -53,13 +50,13 @@ class Agenda(Generic[_Result]):
         """Add instances after the others."""
         self._planned = chain(self._planned, planned)
 
-    def put_first(self, scopes: Iterable[Scope]) -> list[Entry[_Result]]:
+    def put_first(self, scopes: Iterable[Scope]) -> list[Entry[Result]]:
         """Plan and return some instances. They come first, unless they have had an attempt."""
         first = {scope: self._entry(scope) for scope in scopes}
         self.entries = first | self.entries
         return [*first.values()]
 
-    def choose(self, useful: Callable[[Scope], bool] = lambda scope: True) -> Entry[_Result] | None:
+    def choose(self, useful: Callable[[Scope], bool] = lambda scope: True) -> Entry[Result] | None:
         """Return the instance of the next attempt; None if there is none for now.
 
         One that is not `useful` gets only its first attempt.
@@ -70,23 +67,23 @@ class Agenda(Generic[_Result]):
         open_ = (e for e in self.entries.values() if not (e.finished or e.ended or e.busy))
         ready = [entry for entry in open_ if useful(entry.scope)]
 
-        def cost(entry: Entry[_Result]) -> float:
+        def cost(entry: Entry[Result]) -> float:
             return entry.work * sum(other.scope.is_within(entry.scope) for other in ready)
 
         return min(ready, key=cost, default=None)
 
-    def may_be_inductive(self, entry: Entry[_Result]) -> bool:
+    def may_be_inductive(self, entry: Entry[Result]) -> bool:
         """Whether it is worth asking if an instance has no counterexample to induction."""
         known = any(scope.is_within(entry.scope) for scope in self._with_counterexample)
         return self._checks > 0 and not entry.attempts and not known
 
-    def record_induction(self, entry: Entry[_Result], inductive: bool | None) -> None:
+    def record_induction(self, entry: Entry[Result], inductive: bool | None) -> None:
         """Note the answer to that question."""
         self._checks -= inductive is None
         if inductive is False:
             self._with_counterexample.append(entry.scope)
 
-    def _entry(self, scope: Scope) -> Entry[_Result]:
+    def _entry(self, scope: Scope) -> Entry[Result]:
         if scope not in self.entries:
             self.entries[scope] = Entry(self._search(scope), scope=scope)
         return self.entries[scope]

@@ -14,9 +14,10 @@ from contextlib import ExitStack, closing, suppress
 from contextvars import copy_context
 from dataclasses import dataclass, replace
 from functools import cached_property, partial
-from typing import TYPE_CHECKING, Self, TypeVar
+from typing import Self
 
 from accordant_common.processes import Aside, pipe_for_answers
+lazy from accordant_common.workers.pool import WorkerPool
 
 from accordant.deadline import METER, Deadline, budget, enter_phase, limited, meter, unless
 from accordant.heuristics import adopt, failed_searches, heuristic
@@ -31,9 +32,7 @@ from accordant.modelcheck.trace_transfer import Execution, by_name, taken_again
 from accordant.native.build import using_cores
 from accordant.turns import Turns, coroutine
 from accordant.verdict import NotReached, Reachable
-
-if TYPE_CHECKING:
-    from accordant_common.workers.pool import WorkerPool
+lazy from accordant.modelcheck.on_workers import searching
 
 _AFTERWARDS = 1.5
 """The work for the other claims, once one is violated."""
@@ -45,8 +44,6 @@ _OTHER_SEED = 50_000
 """The distance between the seeds of two processes, so that the second repeats no choices."""
 
 _NAME = "the search for a counterexample"
-
-_Result = TypeVar("_Result")
 
 
 @dataclass(frozen=True, slots=True)
@@ -193,7 +190,7 @@ class Beside:
         """Let it continue to its end, for at most so many seconds and so much more work."""
         self._continue(Deadline(seconds), self.work + work, waits=True)
 
-    def unless_found(self, run: Callable[[], _Result]) -> _Result | None:
+    def unless_found[Result](self, run: Callable[[], Result]) -> Result | None:
         """Return the result of `run`, unless the other process finds a violation meanwhile."""
         if self.has_found:
             return None
@@ -249,7 +246,6 @@ class Beside:
     def _ask_workers(self) -> None:
         if self._pool is None:
             return
-        from accordant.modelcheck.on_workers import searching
 
         def keep(found: Execution) -> None:
             self._from_workers.append(found)

@@ -6,7 +6,6 @@ it: each state, guard and update of the finished execution is compared with the 
 """
 
 from collections.abc import Iterable, Mapping
-from typing import TypeVar
 
 from msgspec.structs import replace
 
@@ -28,10 +27,8 @@ from accordant.model.term import (
 from accordant.modelcheck.replay import ReplayError
 from accordant.verdict import Reachable, Step
 
-_Verdict = TypeVar("_Verdict")
 
-
-def confirmed(model: Model, verdict: _Verdict) -> _Verdict:
+def confirmed[Verdict](model: Model, verdict: Verdict) -> Verdict:
     """Return a verdict. Raise `ReplayError` if it has an execution that is not one of the model.
 
     If it names a property or an assertion, that must be violated at the end.

@@ -17,6 +17,7 @@ from accordant.finite.steps.priority import same_event
 from accordant.model.system import Action, Eventuality, Model, Possibility
 from accordant.model.term import Symbol, Term, symbols_of
 from accordant.modelcheck.untimed import with_arming
+lazy from accordant.modelcheck.liveness.observed import observed_terms
 
 
 class Influence(NamedTuple):
@@ -37,9 +38,6 @@ def influence_on(model: Model, claim: Eventuality | Possibility | None) -> Influ
     if isinstance(claim, Possibility):
         symbols = variables_in([claim.formula])
     else:
-        # A spec without liveness claims does not load that package.
-        from accordant.modelcheck.liveness.observed import observed_terms
-
         fair = claim.fair
         symbols = variables_in(observed_terms(model, claim))
         if claim.stable:

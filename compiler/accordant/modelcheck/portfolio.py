@@ -15,7 +15,6 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, S
 from contextlib import closing
 from dataclasses import dataclass, field
 from functools import cached_property
-from typing import TYPE_CHECKING, TypeVar
 from weakref import finalize
 
 from msgspec.structs import replace
@@ -45,10 +44,8 @@ from accordant.modelcheck.replay import is_broken
 from accordant.modelcheck.untimed import claims, retimed, simplified
 from accordant.turns import Share, Turns, interleave
 from accordant.verdict import DeepBound, NotReached, Reachable, Step
-
-if TYPE_CHECKING:
-    from accordant.modelcheck.bmc.symbolic_search import SymbolicSearch
-    from accordant.modelcheck.novelty.all_runs import AllRuns
+lazy from accordant.modelcheck.bmc.symbolic_search import SymbolicSearch
+lazy from accordant.modelcheck.novelty.all_runs import AllRuns
 
 _BRIEF_SOLVING = 0.5
 """The solver's work for the steps of tasks that no other search has taken."""
@@ -98,8 +95,6 @@ _RANDOM = "random executions"
 _UNSEARCHED = "nothing was searched within the time limit"
 
 _ENDS = "the only one found violates it only because a finite instance lacks further values or sets"
-
-_Name = TypeVar("_Name", bound=str | None)
 
 
 @dataclass(frozen=True, slots=True)
@@ -169,8 +164,6 @@ class Search:
 
     @cached_property
     def _bounded(self) -> SymbolicSearch:
-        from accordant.modelcheck.bmc.symbolic_search import SymbolicSearch  # loads Z3
-
         return SymbolicSearch(self.model, self._ranks, self.options.layers)
 
     @cached_property
@@ -312,7 +305,7 @@ class Search:
         is_unlimited = novelty.is_unbounded or has_computed_values(self.model)
         return not is_unlimited or novelty.idle or novelty.work >= 2 * deep_work(self.model)
 
-    def shares(self, names: Sequence[_Name]) -> Iterator[tuple[_Name, float]]:
+    def shares[Name: str | None](self, names: Sequence[Name]) -> Iterator[tuple[Name, float]]:
         """Yield claims, each with its share of the work."""
         invariants = {p.name for p in self.model.properties if p.kind == "invariant"}
         weights = {name: _INVARIANT if name in invariants else 1.0 for name in names}
@@ -329,8 +322,6 @@ class Search:
 
     def _all_runs(self, names: Collection[str] | None) -> AllRuns | None:
         """Return the enumeration for some claims, if novelty search has been compiled."""
-        from accordant.modelcheck.novelty.all_runs import AllRuns
-
         wanted = {*(claim_needs(self.model) if names is None else names)}
         if self.novelty.compiled is not None and not (self._runs and wanted == self._runs.names):
             self._runs = AllRuns(self.novelty, wanted, self.options.sizes)

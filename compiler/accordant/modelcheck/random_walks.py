@@ -6,7 +6,6 @@ the others. Limits count work (see `deadline`), so no result depends on the mach
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from random import Random
-from typing import TypeAlias
 
 from accordant.deadline import spend
 from accordant.finite.domains.collections import computed_sorts, size_of
@@ -17,7 +16,7 @@ from accordant.model.system import Action, Model
 from accordant.model.term import Var
 from accordant.verdict import Step
 
-Solutions: TypeAlias = Sequence[Mapping[Var, Value]]
+type Solutions = Sequence[Mapping[Var, Value]]
 
 STEPS = 150
 """The most steps of a walk."""

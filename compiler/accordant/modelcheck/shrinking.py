@@ -1,14 +1,11 @@
 """Removes the steps that an execution does not need, by delta debugging."""
 
 from collections.abc import Callable, Sequence
-from typing import TypeVar
-
-_Step = TypeVar("_Step")
 
 
-def shrunk(
-    steps: Sequence[_Step], attempt: Callable[[list[_Step]], list[_Step] | None]
-) -> list[_Step]:
+def shrunk[Step](
+    steps: Sequence[Step], attempt: Callable[[list[Step]], list[Step] | None]
+) -> list[Step]:
     """Remove first long runs of steps, and then single ones, until none can be removed.
 
     `attempt` returns those of some steps that still show the bug, or None if they do not.

@@ -14,7 +14,7 @@ one would hide the others, so each use is also replaced by an edited copy of the
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
-from typing import Final, Literal, TypeAlias
+from typing import Final, Literal
 
 from accordant.diagnostics import Source, Span
 from accordant.diagnostics.placed import preorder
@@ -36,10 +36,8 @@ from accordant.typecheck.tree import checked
 from accordant.typecheck.tree.types import BOOL, INT, EnumType, OptionType
 from accordant.typecheck.values.keyword_arguments import as_keyword
 
-Kind: TypeAlias = Literal[
-    "condition", "assignment", "durable", "amount", "boolean", "member", "jump"
-]
-Block: TypeAlias = Sequence[tree.Statement]
+type Kind = Literal["condition", "assignment", "durable", "amount", "boolean", "member", "jump"]
+type Block = Sequence[tree.Statement]
 
 _OTHER_MEMBERS: Final = 2
 """How many other members of an enum are tried in one place."""

@@ -2,15 +2,15 @@
 
 import re
 from collections.abc import Iterable
-from typing import Final, TypeAlias, get_args
+from typing import Final, get_args
 
 from accordant.diagnostics import Span
 from accordant.diagnostics.placed import distinct
 from accordant.typecheck.tree import checked
 from accordant.typecheck.tree.types import Type
 
-Place: TypeAlias = tuple[int, ...]
-Types: TypeAlias = dict[Place, list[Type]]
+type Place = tuple[int, ...]
+type Types = dict[Place, list[Type]]
 
 _EXPRESSIONS: Final = get_args(checked.Expression)
 

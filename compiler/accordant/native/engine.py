@@ -10,16 +10,14 @@ from collections.abc import Collection, Iterator
 from dataclasses import dataclass, field
 from enum import Enum
 from types import TracebackType
-from typing import IO, TYPE_CHECKING, Self
+from typing import IO, Self
 from weakref import finalize
 
 from accordant.deadline import spend
 from accordant.native.build import cores, load
 from accordant.native.layout import WORD
 from accordant.native.sampling import Sampler
-
-if TYPE_CHECKING:
-    from accordant.native.source import Program
+lazy from accordant.native.source import Program
 
 _U64 = ctypes.c_uint64
 _HITS = 32

@@ -15,7 +15,7 @@ from array import array
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from math import inf
-from typing import Literal, TypeAlias, get_args
+from typing import Literal, get_args
 from weakref import finalize
 
 from accordant.deadline import OutOfTime, spend, time_left
@@ -25,9 +25,7 @@ from accordant.native.renewal import Renewals
 from accordant.native.sampling import Sampler
 from accordant.native.source import NO_INLINING, Labels, write_graph
 
-Column: TypeAlias = Literal[
-    "states", "kinds", "marks", "ends", "targets", "by", "parents", "marked"
-]
+Column = Literal["states", "kinds", "marks", "ends", "targets", "by", "parents", "marked"]
 """The lists of graph.h, in its order."""
 
 _COLUMNS = {name: number for number, name in enumerate(get_args(Column))}

@@ -15,7 +15,7 @@ from functools import cached_property
 from itertools import islice
 from math import prod
 from random import Random
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from accordant.deadline import spend
 from accordant.finite.steps.priority import same_event
@@ -26,9 +26,7 @@ from accordant.model.system import Action, Ticked
 from accordant.model.term import symbols_of
 from accordant.native.layout import WORD
 from accordant.native.zones import TIME
-
-if TYPE_CHECKING:
-    from accordant.native.source import Program
+lazy from accordant.native.source import Program
 
 _STEPS: Final = 64
 _ROOM: Final = 512

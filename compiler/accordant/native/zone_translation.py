@@ -4,7 +4,7 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from functools import reduce
 from itertools import product
 from math import gcd, lcm
-from typing import Final, TypeAlias, cast
+from typing import Final, cast
 
 from msgspec.structs import replace
 
@@ -71,7 +71,7 @@ from accordant.native.zone_values import (
 )
 from accordant.native.zones import TIME, Unsupported, Zones
 
-Form: TypeAlias = tuple[tuple[int, Term], ...]
+type Form = tuple[tuple[int, Term], ...]
 """A sum of terms with their factors."""
 
 _CLOCKS = 20

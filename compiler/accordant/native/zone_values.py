@@ -3,7 +3,7 @@
 from collections.abc import Iterable
 from dataclasses import dataclass
 from itertools import product
-from typing import Final, NamedTuple, TypeAlias, cast
+from typing import Final, NamedTuple, cast
 
 from accordant.finite.domains.integer_classes import IntegerClasses, Place, Slot
 from accordant.finite.domains.integers import inputs
@@ -76,7 +76,7 @@ class Reading:
         return f"READING({self.clock},{self.instant}){self.offset:+}"
 
 
-Code: TypeAlias = Plain | Reading
+type Code = Plain | Reading
 """A value as zones.h has it. Its text is a constant expression of C, and names it in its sort."""
 
 

@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 from types import ModuleType
-from typing import Any, TypeAlias
+from typing import Any
 
 from accordant_common.command_line.numbers import amount as amount
 from accordant_common.command_line.numbers import positive, whole
@@ -19,7 +19,7 @@ from accordant_common.workers.address import scheduler_address
 from accordant import library
 from accordant.errors import UsageError
 
-PathLike: TypeAlias = "str | os.PathLike[str]"
+type PathLike = str | os.PathLike[str]
 
 
 @dataclass(frozen=True)

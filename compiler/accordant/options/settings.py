@@ -5,7 +5,7 @@
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import MISSING, dataclass, field, fields
 from pathlib import Path
-from typing import Any, ClassVar, Final, Literal, Self, TypeAlias
+from typing import Any, ClassVar, Final, Literal, Self
 
 from accordant.errors import UsageError
 from accordant.modelcheck import LIVENESS_STATES
@@ -23,7 +23,7 @@ from accordant.options.kinds import (
     unchecked,
 )
 
-Mode: TypeAlias = Literal["stop", "rolling", "rollback"]
+type Mode = Literal["stop", "rolling", "rollback"]
 MODES: Final[tuple[Mode, ...]] = ("stop", "rolling", "rollback")
 """The ways to upgrade a cluster. Each includes the executions of the one before."""
 

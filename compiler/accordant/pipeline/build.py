@@ -38,6 +38,12 @@ from accordant.report.text import validation as wording
 from accordant.typecheck.warnings.growth import growing
 from accordant.validation.result import Check
 from accordant.verdict import Possible, Report, Status
+lazy from accordant.describe.proofs.news import in_words
+lazy from accordant.pipeline.checks.independent_checks import Contradicted, recheck
+lazy from accordant.pipeline.upgrades.modes import check_upgrade, upgrade_document
+lazy from accordant.pipeline.verify import report_on, run_stages
+lazy from accordant.prove.observer import Observer
+lazy from accordant.upgrade.deployment import limits
 
 if TYPE_CHECKING:
     from accordant.pipeline.upgrades.verdicts import Checked
@@ -252,8 +258,6 @@ def _checked(
         return _validated(run, target, proof, rechecks.statement_in(_read(target) or ""))
     if proof.undecided:
         return _Module("", Validated(()), passes=False)
-    from accordant.pipeline.checks.independent_checks import Contradicted, recheck
-
     try:
         found = recheck(run, proof.report, proof.upgrade).checks
     except Contradicted as error:
@@ -346,10 +350,6 @@ def _without_proof(one: Compiled, target: Path, plan: Plan | None) -> _Module:
 
 def _proof(run: SpecRun[VerifySettings], plan: Plan | None) -> _Proof:
     """Verify a spec, and the upgrade to it if there is one."""
-    from accordant.describe.proofs.news import in_words
-    from accordant.pipeline.verify import report_on
-    from accordant.prove.observer import Observer
-
     one = run.spec
     named = run.settings.left_open
     run.call.begin(one.model.name)
@@ -374,12 +374,6 @@ def _may_build(report: Report) -> bool:
 
 
 def _upgrade(run: SpecRun[VerifySettings], plan: Plan) -> _Proof:
-    from accordant.describe.proofs.news import in_words
-    from accordant.pipeline.upgrades.modes import check_upgrade, upgrade_document
-    from accordant.pipeline.verify import report_on, run_stages
-    from accordant.prove.observer import Observer
-    from accordant.upgrade.deployment import limits
-
     observer = Observer(run.call.advance, announce=in_words(run.call.warn))
     first = partial(report_on, plan.new, observer=observer, search=False, is_upgrade=True)
     checked = check_upgrade(run, plan, first, run_stages)

@@ -4,18 +4,22 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any
+lazy from importlib.util import find_spec
 
 from accordant_common.cpus import usable_cpus
+lazy from accordant_common.processes import deaf_to_interrupts
+lazy from accordant_common.workers.dask_cluster import Machines
+lazy from accordant_common.workers.pool import WorkerPool, WorkerPoolError
 
 from accordant.errors import UsageError
 from accordant.options.kinds import dask_address
+lazy from accordant.diagnostics import Diagnostic
+lazy from accordant.diagnostics.render import render
+lazy from accordant.document.common import Document
+lazy from accordant.document.proofs import Verification
 
 if TYPE_CHECKING:
-    from accordant_common.workers.pool import WorkerPool
-
-    from accordant.diagnostics import Diagnostic, Source
-    from accordant.document.common import Document
-    from accordant.document.proofs import Verification
+    from accordant.diagnostics import Source
     from accordant.report.html.document import Execution
 
 
@@ -35,8 +39,6 @@ class Warnings(str):
         """Render the warnings about a spec."""
         if not diagnostics:
             return cls()
-        from accordant.diagnostics.render import render
-
         return cls(render(list(diagnostics), color=False), render(list(diagnostics), color=True))
 
     def with_notes(self, lines: str) -> Warnings:
@@ -100,15 +102,9 @@ def worker_pool(workers: str | None) -> Iterator[WorkerPool | None]:
     if workers is None:
         yield None
         return
-    from importlib.util import find_spec
-
     address = dask_address(workers)
     if find_spec("distributed") is None:
         raise UsageError("--workers needs Dask: pip install distributed")
-    from accordant_common.processes import deaf_to_interrupts
-    from accordant_common.workers.dask_cluster import Machines
-    from accordant_common.workers.pool import WorkerPoolError
-
     try:
         with deaf_to_interrupts():  # its threads: an interrupt is for this one
             machines = Machines(*address)

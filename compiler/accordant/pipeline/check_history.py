@@ -20,6 +20,7 @@ from accordant.errors import UsageError
 from accordant.options.settings import HistorySettings
 from accordant.pipeline.calls import Call, Extras
 from accordant.pipeline.files.overwriting import schedule_path
+lazy from accordant.pipeline.sequential import object_model
 
 _DRAWING: Final = re.compile(rb"\A<svg .*no linearization explains these results", re.DOTALL)
 
@@ -69,8 +70,6 @@ def check_history(path: Path, settings: HistorySettings, call: Call) -> HistoryC
 
 def _model(settings: HistorySettings) -> tuple[str, Model]:
     if settings.spec is not None:
-        from accordant.pipeline.sequential import object_model
-
         return object_model(settings.spec, settings.object, ())
     assert settings.model is not None
     if settings.model == "store":

@@ -22,6 +22,7 @@ from accordant.pipeline.calls import Call, Extras, Warnings, worker_pool
 from accordant.pipeline.files.saved_executions import save_executions as save
 from accordant.pipeline.operations import with_operations
 from accordant.pipeline.sizes import instance_sizes
+lazy from accordant.modelcheck.explicit.parallel import explore_shared
 
 _SECONDS = 60.0
 """How long instances grow, if neither a time nor sizes are given."""
@@ -83,8 +84,6 @@ def _explored(
         return exhaustive.explore(model, options, watch)
     if options.resume:
         raise UsageError("--resume continues a local search, so it cannot be used with --workers")
-    from accordant.modelcheck.explicit.parallel import explore_shared
-
     with worker_pool(workers) as pool:
         assert pool is not None
         return explore_shared(pool, model, options, lambda n: call.advance(n, None, "instances"))

@@ -16,6 +16,7 @@ from accordant.frontend import Compiled, compile_file
 from accordant.pipeline.files.modules import module_of
 from accordant.typecheck.tasks.operations import operations
 from accordant.typecheck.tree import checked, walk
+lazy from accordant.upgrade.texts import Spec
 
 _CHOICES: Final[dict[type, str]] = {
     checked.PickFrom: "pick",
@@ -73,8 +74,6 @@ def object_model(spec: Path, name: str | None, history: Sequence[Entry]) -> tupl
 
 def _as_object(spec: Compiled, service: checked.Role) -> tuple[checked.Protocol, checked.Role]:
     """Return a spec without code, and a service whose only outputs are its operations' results."""
-    from accordant.upgrade.texts import Spec
-
     own = [o for o in operations(Spec.of(spec).tree, spec.protocol) if service.type in o[0].roles]
     results = {out.name: replace(out, name=f"{request.name}_ok") for request, out, _ in own}
 

@@ -20,6 +20,8 @@ from accordant.modelcheck.instances.scope import (
 )
 from accordant.options.kinds import sizes_of
 from accordant.options.settings import VerifySettings
+lazy from accordant.modelcheck.instances.enumeration import small_instances
+lazy from accordant.modelcheck.liveness.stable.phases import COPIES
 
 _RADIUS = 1000
 """The greatest radius of the integers: every input takes each of them."""
@@ -47,8 +49,6 @@ def checked_sizes(model: Model, settings: VerifySettings) -> tuple[tuple[str, in
     """Return the sizes for `verify`. Raises `UsageError` if the spec allows no such instance."""
     if not settings.size:
         return ()
-    from accordant.modelcheck.instances.enumeration import small_instances
-
     sizes = instance_sizes(dict(settings.size), model, liveness=True)
     with suppress(OutOfTime):
         if (
@@ -105,7 +105,5 @@ def instance_sizes(
 
 def _check_older(name: str, number: int) -> None:
     """Raise `UsageError` for more older messages than a stable phase can have in flight."""
-    from accordant.modelcheck.liveness.stable.phases import COPIES
-
     if number > COPIES:
         raise UsageError(f"--size: {name} is at most {COPIES}")

@@ -1,26 +1,24 @@
 """What the parts of a command share while they work on one spec."""
 
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Generic, TypeVar
+from typing import TYPE_CHECKING
 
 from accordant.stopwatch import Times
+lazy from accordant.options.settings import Settings
 
 if TYPE_CHECKING:
     from accordant_common.workers.pool import WorkerPool
 
     from accordant.frontend import Compiled
-    from accordant.options.settings import Settings
     from accordant.pipeline.calls import Call
-
-_Settings = TypeVar("_Settings", bound="Settings")
 
 
 @dataclass(frozen=True, slots=True)
-class SpecRun(Generic[_Settings]):
+class SpecRun[S: Settings]:
     """The work on one spec. In an upgrade, that is the new version."""
 
     spec: Compiled
-    settings: _Settings
+    settings: S
     call: Call
     pool: WorkerPool | None = None
     times: Times = field(default_factory=Times)

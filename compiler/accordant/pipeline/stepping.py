@@ -5,6 +5,7 @@ import re
 from itertools import zip_longest
 
 from msgspec import structs
+lazy from accordant_runtime.schedule import dumps
 
 from accordant import library
 from accordant.describe.common import command
@@ -29,6 +30,10 @@ from accordant.pipeline.files.spec_file import replace_text
 from accordant.pipeline.sizes import instance_sizes
 from accordant.syntax import load
 from accordant.verdict import FactResult, PropertyResult, Reachable, Result, ScenarioResult
+lazy from accordant.pipeline.files.modules import module_of
+lazy from accordant.pipeline.simulation.schedules import schedule_of
+lazy from accordant.pipeline.verify import report_on
+lazy from accordant.prove.observer import Observer
 
 _CHECKING = 5.0
 """The time limit, in seconds, for checking that a new scenario happens."""
@@ -193,11 +198,6 @@ class Stepper:
 
         A file of that name is kept, even a schedule: no seed gives its steps back.
         """
-        from accordant_runtime.schedule import dumps
-
-        from accordant.pipeline.files.modules import module_of
-        from accordant.pipeline.simulation.schedules import schedule_of
-
         self._check("schedule", name)
         module = module_of(self.one.protocol)
         if (schedule := schedule_of(self.model, self.path.with_starts, module)) is None:
@@ -232,9 +232,6 @@ class Stepper:
 
 def _counterexample(one: Compiled, size: str, claim: str, call: Call) -> Reachable:
     """Return the first execution that `verify` finds against a claim, or for a scenario."""
-    from accordant.pipeline.verify import report_on
-    from accordant.prove.observer import Observer
-
     if claim and claim not in names_of(one.model):
         raise _NoCounterexample(
             f"--counterexample: {one.model.name} has no claim or scenario `{claim}`"

@@ -11,9 +11,9 @@ from difflib import get_close_matches
 from functools import partial
 from pathlib import Path
 from textwrap import fill
-from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
+lazy from accordant_common.workers.pool import WorkerPool
 
 from accordant.deadline import Account, OutOfTime, budget, limited, phase, reporting
 from accordant.describe.proofs.news import in_words
@@ -55,11 +55,12 @@ from accordant.verdict import (
     Report,
     Unknown,
 )
-
-if TYPE_CHECKING:
-    from accordant_common.workers.pool import WorkerPool
-
-    from accordant.pipeline.upgrades.verdicts import Checked
+lazy from accordant.describe.proofs.infer import explained
+lazy from accordant.describe.proofs.profile import with_stages
+lazy from accordant.pipeline.checks.certificates import check_writable
+lazy from accordant.pipeline.checks.independent_checks import with_checks
+lazy from accordant.pipeline.upgrades.modes import check_upgrade, upgrade_document
+lazy from accordant.pipeline.upgrades.verdicts import Checked
 
 Keep = Callable[[Verification, Extras], None]
 """Takes a result that more time would not change, as the next run would give it."""
@@ -70,8 +71,6 @@ def verify_specs(
 ) -> list[Verification]:
     """Verify specs. With `only`, those that have none of the names are left out."""
     if settings.certificate is not None:
-        from accordant.pipeline.checks.certificates import check_writable
-
         if settings.only or len(paths) > 1:
             raise UsageError("--certificate is for one whole spec: name one, without --only")
         check_writable(settings.certificate)
@@ -124,8 +123,6 @@ def _document(
         report = alone(settings, run.pool)
         document = verification(report, one.source.path, warnings)
     else:
-        from accordant.pipeline.upgrades.modes import check_upgrade, upgrade_document
-
         declared = not settings.previous  # `--from` omits the verdicts on the spec by itself
         unheard = Observer(call.advance, announce=in_words(call.warn))
         first = alone if declared else partial(report_on, one, observer=unheard, is_upgrade=True)
@@ -145,13 +142,9 @@ def _document(
 
     # Check the verdicts independently.
     if settings.rechecks:
-        from accordant.pipeline.checks.independent_checks import with_checks
-
         with timed("rechecking"):
             document = with_checks(run, document, report, upgrade)
     if settings.profile:
-        from accordant.describe.proofs.profile import with_stages
-
         document = replace(document, profile=with_stages(document.profile, run.times))
 
     extras = Extras(one.source, Warnings.of(warnings).with_notes(one.scan_notes()), stream.details)
@@ -227,8 +220,6 @@ def run_stages(
         else:
             report = final_report(state)
         if report.inferred.is_postponed or report.inferred.attempt is not None:
-            from accordant.describe.proofs.infer import explained
-
             report = explained(one, report)
         deep = state.search and state.search.novelty.bound
         return replace(report, seconds=time.monotonic() - start, deep=deep)

@@ -27,7 +27,7 @@ its quantifiers. `finite` tells cvc5 to try finite models, and `ignores` has the
 guard's conjuncts that are left out. With `columns`, options are encoded as functions.
 """
 
-from typing import Any, Final, Literal, TypeAlias
+from typing import Any, Final, Literal
 
 import msgspec
 
@@ -46,7 +46,7 @@ TERMS_VERSION: Final = 5
 FOUND_VERSION: Final = 6
 """The version of a certificate with a liveness proof that was found, or with lemmas on timers."""
 
-Mode: TypeAlias = Literal["stop", "rolling", "rollback"]
+Mode = Literal["stop", "rolling", "rollback"]
 
 
 class Refused(Exception):
@@ -87,7 +87,7 @@ class Fold(_Part, frozen=True, tag="fold"):
     binder: str
 
 
-SumLaw: TypeAlias = Comparison | Regrouping | Shift | Fold
+type SumLaw = Comparison | Regrouping | Shift | Fold
 
 
 class Evidence(_Part, frozen=True):

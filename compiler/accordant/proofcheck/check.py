@@ -14,7 +14,7 @@ from collections.abc import Callable, Iterable, Sequence
 from contextlib import closing
 from dataclasses import dataclass, field, replace
 from pathlib import Path
-from typing import Final, Literal, Protocol, TypeAlias
+from typing import Final, Literal, Protocol
 
 from accordant_common.workers.local import Processes
 from accordant_common.workers.pool import Job, Lost, Piece
@@ -27,8 +27,8 @@ from accordant.proofcheck.instances import Ground
 from accordant.proofcheck.obligations import Obligation, Obligations, Subject
 from accordant.proofcheck.solvers import Solver, installed
 
-Status: TypeAlias = Literal["confirmed", "undecided", "rejected"]
-Cause: TypeAlias = Literal["out_of_time", "unsupported", "solver_gave_up", "not_tried"]
+type Status = Literal["confirmed", "undecided", "rejected"]
+type Cause = Literal["out_of_time", "unsupported", "solver_gave_up", "not_tried"]
 
 OUT_OF_TIME: Final = "the time limit was reached"
 

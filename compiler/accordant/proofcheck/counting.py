@@ -15,7 +15,7 @@ Quorums may also be of values that are not nodes. There may be infinitely many o
 from collections.abc import Hashable, Iterator, Sequence
 from dataclasses import dataclass
 from itertools import count, product
-from typing import TypeAlias, assert_never
+from typing import assert_never
 
 from accordant.model import term as t
 from accordant.model.sorts import EnumSort, OpaqueSort, OrderedSort, RoleSort, SetSort
@@ -50,7 +50,7 @@ class _Region:
         return any(isinstance(key, Var | t.Apply | t.Element) for key in self.inside)
 
 
-_Regions: TypeAlias = tuple[_Region, ...]
+type _Regions = tuple[_Region, ...]
 
 
 def claims(model: Model, facts: Sequence[Fact]) -> Iterator[tuple[str, Term]]:

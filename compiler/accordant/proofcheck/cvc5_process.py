@@ -8,6 +8,7 @@ from collections.abc import Mapping
 from contextlib import suppress
 
 from accordant_common.processes import die_with_parent, interrupts_later, pipe_for_answers, python
+lazy import cvc5
 
 
 class Cvc5:
@@ -67,8 +68,6 @@ def main() -> None:
 
 
 def _printed(script: str, options: Mapping[str, object]) -> str:
-    import cvc5
-
     solver = cvc5.Solver(cvc5.TermManager())
     for option, value in {**options, "incremental": "false"}.items():
         solver.setOption(option, str(value))

@@ -2,15 +2,15 @@
 
 import hashlib
 from collections.abc import Iterable, Mapping, Sequence
-from typing import Final, TypeAlias, Union
+from typing import Final
 from urllib.parse import quote
 
 from accordant.model import term as t
 
-Expr: TypeAlias = Union[str, tuple["Expr", ...]]
+type Expr = str | tuple[Expr, ...]
 """A name or numeral, or a head and its arguments. `iff` is `=` of formulas."""
 
-Binding: TypeAlias = tuple[tuple[str, str], ...]
+type Binding = tuple[tuple[str, str], ...]
 """Variables with their sorts."""
 
 QUANTIFIERS: Final = ("forall", "exists")

@@ -10,12 +10,14 @@ from collections.abc import Mapping
 from contextlib import suppress
 from importlib.metadata import PackageNotFoundError, version
 from pathlib import Path
-from typing import Final, Literal, NamedTuple, TypeAlias
+from typing import Final, Literal, NamedTuple
+
+lazy import z3
 
 from accordant.proofcheck.cvc5_process import Cvc5
 
-Answer: TypeAlias = Literal["unsat", "sat", "unknown"]
-Options: TypeAlias = Mapping[str, str | int | bool]
+type Answer = Literal["unsat", "sat", "unknown"]
+type Options = Mapping[str, str | int | bool]
 
 
 class _Attempt(NamedTuple):
@@ -113,8 +115,6 @@ class Solver:
 
 
 def _z3(script: str, options: Options, seconds: float) -> str:
-    import z3
-
     solver = z3.Solver(ctx=z3.Context())
     solver.set(timeout=int(1000 * seconds), **options)
     solver.from_string(script)

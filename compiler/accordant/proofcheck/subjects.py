@@ -12,7 +12,7 @@ import hashlib
 import json
 import re
 from collections.abc import Collection, Mapping, Sequence
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 from msgspec.structs import replace
 
@@ -28,9 +28,10 @@ from accordant.model.term_json import FormulaReader
 from accordant.proofcheck.certificate import Refused, Upgrade, Version
 from accordant.proofcheck.obligations import Case, Subject
 from accordant.syntax import parse, tree
-
-if TYPE_CHECKING:
-    from accordant.upgrade import Composed
+lazy from accordant.upgrade import Composed, compose
+lazy from accordant.upgrade.gates import symbol_of
+lazy from accordant.upgrade.losses import forgetting, lossy, observed
+lazy from accordant.upgrade.quorums import of_all_nodes
 
 _LEMMA: Final = re.compile(r"derived_\w+")
 
@@ -179,10 +180,6 @@ def of_upgrade(
     old: Sequence[Compiled], new: Compiled, upgrade: Upgrade, opaque: bool = False
 ) -> tuple[Subject, set[str]]:
     """Return the composition of some versions, and the names of the properties that it claims."""
-    from accordant.upgrade import compose
-    from accordant.upgrade.losses import forgetting, lossy, observed
-    from accordant.upgrade.quorums import of_all_nodes
-
     if len(upgrade.earlier) != len(old) - 1:
         raise Refused("it is about another number of versions")
     _check_declarations(upgrade.declarations, new)
@@ -225,8 +222,6 @@ def _phases(composed: Composed, model: Model) -> dict[str, tuple[Case, ...]]:
     migrates later takes no step until then, and its migration touches no other node. So the
     execution is equivalent to one in which it migrates at once, and stays down.
     """
-    from accordant.upgrade.gates import symbol_of
-
     step = composed.steps[-1]
     if step.stopped is None:
         return {}

@@ -4,7 +4,7 @@ from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
 from functools import cache, partial
 from itertools import zip_longest
-from typing import TypeAlias, get_args
+from typing import get_args
 
 from msgspec.structs import replace
 
@@ -25,7 +25,7 @@ from accordant.proofcheck.certificate import (
 from accordant.proofcheck.check import Listed, Options, Source, Status, Task, Verdict, check
 from accordant.proofcheck.obligations import Subject
 
-Progress: TypeAlias = Callable[[str, int, int], None]
+type Progress = Callable[[str, int, int], None]
 """Gets the label of a part, the obligations that are done, and their number."""
 
 SPEC = "spec"

@@ -16,7 +16,7 @@ from collections.abc import Iterable, Iterator, Sequence, Set
 from contextlib import suppress
 from copy import copy
 from dataclasses import dataclass, replace
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from msgspec import structs
 
@@ -53,8 +53,9 @@ from accordant.searches import (
     with_parameters,
 )
 from accordant.verdict import Counterexample, Obligation, Step
+lazy from accordant.searches import SymbolicUnrolling, round_clocks, with_free_parameters
 
-_Start: TypeAlias = typing.Literal["initial", "step", "state"]
+type _Start = typing.Literal["initial", "step", "state"]
 """What an instance has: the initial state, any state and a step from it, or any state alone."""
 
 _SMALLER_WORK = 5.0
@@ -341,8 +342,6 @@ class CounterexampleFinder:
         model = self.context.model
         facts = [fact.formula for fact in self.context.facts if scope.free_quorums]
         if self._integers:
-            from accordant.searches import with_free_parameters  # loads Z3
-
             scope = with_free_parameters(model, scope)
         only = None if self._columns is None else action
         key = scope, start, "" if only is None else only.name
@@ -494,8 +493,6 @@ class _Symbolic:
         deadline: Deadline,
         only: Action | None,
     ) -> None:
-        from accordant.searches import SymbolicUnrolling
-
         unrolling = self.unrolling = SymbolicUnrolling(model, scope, start == "initial", deadline)
         unrolling.circuit.require([unrolling.rigid.closed(fact)] for fact in facts)
         self.solve = unrolling.circuit.solve
@@ -532,8 +529,6 @@ class _Symbolic:
         self, obligation: Obligation, assumptions: Sequence[Literal], deadline: Deadline
     ) -> tuple[Structure, Step | None]:
         """Return a state that is near the initial one and has small integers, and its step."""
-        from accordant.searches import round_clocks
-
         unrolling, kept = self.unrolling, list(assumptions)
         first, layers = unrolling.first, [unrolling.layer(0)] if obligation.action else []
         unrolling.deadline = deadline

@@ -2,12 +2,12 @@
 
 from collections.abc import Callable
 from dataclasses import dataclass, replace
-from typing import Final, NamedTuple, TypeAlias
+from typing import Final, NamedTuple
 
 from accordant.model.system import Model
 from accordant.verdict import Obligation, ObligationResult, OpenPart, Result
 
-Progress: TypeAlias = Callable[[int, int, str], None]
+type Progress = Callable[[int, int, str], None]
 """Called with how much is done, of how much, and a description of the current work."""
 
 
@@ -26,7 +26,7 @@ class StillOpen(NamedTuple):
     part: OpenPart
 
 
-News: TypeAlias = Exhausted | StillOpen | str
+type News = Exhausted | StillOpen | str
 
 
 def _ignore(*news: object) -> None:

@@ -23,7 +23,7 @@ from collections.abc import Callable, Generator, Iterator, Mapping, Sequence, Se
 from contextlib import closing
 from dataclasses import dataclass
 from functools import cached_property
-from typing import TYPE_CHECKING, ClassVar, Final, NamedTuple, TypeAlias, Union
+from typing import ClassVar, Final, NamedTuple
 
 from accordant_common.workers.local import Processes
 from accordant_common.workers.pool import Job, Lost, Piece
@@ -37,11 +37,8 @@ from accordant.prove.request import Resources, Stopping, Strategy
 from accordant.prove.theory import Failures, Finding, Theory
 from accordant.stopwatch import note_proof
 from accordant.verdict import Cause, Obligation, Proved, Unknown
-
-if TYPE_CHECKING:
-    from accordant.prove.solvers.prover import Prover
-    from accordant.prove.solvers.worker import Question
-
+lazy from accordant.prove.solvers.prover import Prover
+lazy from accordant.prove.solvers.worker import Question, Setup, begin
 
 _FEW = 6  # goals that are not worth starting processes for
 
@@ -62,7 +59,7 @@ class Failed:
     cause: ClassVar[Cause] = Cause.MAY_FAIL
 
 
-Outcome: TypeAlias = Union[Proved, Failed, Unknown]
+type Outcome = Proved | Failed | Unknown
 
 NOT_ASKED: Final = Unknown(
     "skipped, because another obligation is not proved", cause=Cause.NOT_TRIED
@@ -176,7 +173,7 @@ def solve(
     return [answers.get(goal) or Answer(goal, NOT_ASKED, (), 0.0) for goal in work.goals]
 
 
-_Answers: TypeAlias = Generator[tuple[Answer, float]]
+type _Answers = Generator[tuple[Answer, float]]
 """Answers as they come, each with the work that it took."""
 
 
@@ -350,8 +347,6 @@ class _Run:
                 yield turn
 
     def _question(self, number: int, turn: _Turn) -> Question:
-        from accordant.prove.solvers.worker import Question
-
         task, left = turn.goal.task, self._end.seconds_left
         near = self._cache.near(task.digest)
         wanted = "deep" if turn.is_deep else self._effort
@@ -364,8 +359,6 @@ class _Run:
 
     @cached_property
     def _prover(self) -> Prover:
-        from accordant.prove.solvers.prover import Prover  # loads Z3
-
         return Prover(Theory.of(self._work), self._seed)
 
     def _findings(self, waiting: deque[_Turn]) -> Generator[tuple[_Turn, Finding]]:
@@ -382,8 +375,6 @@ class _Run:
 
     def _shared(self, waiting: deque[_Turn]) -> Iterator[tuple[_Turn, Finding]]:
         """Yield what the processes of a pool find out."""
-        from accordant.prove.solvers.worker import Setup, begin
-
         pool = self._pool or Processes(min(self._jobs, len(waiting)))
         asked: dict[int, _Turn] = {}
 

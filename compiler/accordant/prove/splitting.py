@@ -18,7 +18,7 @@ Needed by tests/prove/test_splitting.py.
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import replace
 from itertools import product
-from typing import Final, NamedTuple, TypeVar
+from typing import Final, NamedTuple
 
 from msgspec import structs
 
@@ -44,8 +44,6 @@ from accordant.prove.hypotheses.used_assumptions import work_of
 from accordant.prove.obligations import Obligations
 from accordant.prove.solve import Answer, Failed
 from accordant.verdict import Cause, OpenPart, Proved, has_cause
-
-_T = TypeVar("_T")
 
 _MOST_CASES: Final = 12
 """Conditions in a row multiply the cases, so the later ones are not split."""
@@ -165,5 +163,5 @@ def is_given_up(answer: Answer) -> bool:
     return has_cause(answer.outcome, Cause.SOLVER_GAVE_UP, Cause.INCOMPLETE_THEORY)
 
 
-def _numbered(prefix: str, things: Iterable[_T]) -> Iterator[tuple[str, _T]]:
+def _numbered[T](prefix: str, things: Iterable[T]) -> Iterator[tuple[str, T]]:
     return ((f"{prefix} {number}", thing) for number, thing in enumerate(things, 1))

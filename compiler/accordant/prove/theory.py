@@ -2,7 +2,7 @@
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
-from typing import Literal, TypeAlias
+from typing import Literal
 
 from accordant.model.sorts import DeclaredSort
 from accordant.model.term import Element, Sort, Symbol
@@ -29,7 +29,7 @@ as those with few candidate lemmas, or without hints. `low` is `normal` with sma
 for a quick round that has found no failing step."""
 
 
-Failures: TypeAlias = dict[str, tuple[Literal["sat", "unknown"], str]]
+type Failures = dict[str, tuple[Literal["sat", "unknown"], str]]
 """The attempts at one task that have given no proof, each with the solver's answer and reason."""
 
 

@@ -11,7 +11,6 @@ redundant properties. Reading it loads no solver.
 from collections.abc import Sequence, Set
 from dataclasses import dataclass, replace
 from math import inf
-from typing import TYPE_CHECKING
 
 from msgspec import structs
 
@@ -24,10 +23,8 @@ from accordant.prove.request import Stopping, Strategy
 from accordant.prove.solve import solve
 from accordant.prove.theory import Effort
 from accordant.verdict import Finding, Proved
-
-if TYPE_CHECKING:
-    from accordant.prove.counterexample import CounterexampleFinder
-    from accordant.searches import Search
+lazy from accordant.prove.counterexample import CounterexampleFinder
+lazy from accordant.searches import BeyondLimits, Search
 
 _WORK = 3.0  # for executions of every action; one that is not seen by then is a note
 _WALK_WORK = 0.5  # for random executions that spare the solver the actions they take
@@ -87,8 +84,6 @@ def findings(
 
 def _initial_states(model: Model, search: Search, deadline: Deadline) -> list[Finding]:
     """Look for a scope with an initial state. One is enough: the others differ in size only."""
-    from accordant.searches import BeyondLimits  # loads Z3
-
     reason = ""
     for scope in search.scopes:
         try:

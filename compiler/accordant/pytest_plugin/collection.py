@@ -11,7 +11,7 @@ from collections.abc import Iterable, Iterator
 from dataclasses import replace
 from functools import cached_property, partial
 from pathlib import Path
-from typing import Any, TypeAlias
+from typing import Any
 
 import pytest
 
@@ -27,11 +27,12 @@ from accordant.options.settings import VerifySettings
 from accordant.pipeline.sizes import known_names
 from accordant.report.ci.outcome import FAILING, Outcome
 from accordant.report.html.file import page_file
+lazy from accordant.diagnostics.render import render
 
 WHOLE = "as a whole"
 """The name of the test for what no other test of a spec stands for. No claim can have it."""
 
-Claim: TypeAlias = tuple[str, str, int]
+type Claim = tuple[str, str, int]
 """The rule and the name of an outcome, and the line of what it is about."""
 
 
@@ -50,8 +51,6 @@ class SpecFile(pytest.File):
             one = compile_file(self._named)
             self.claims, self._sizes = tuple(_claims(one)), known_names(one.model)
         except SpecError as error:
-            from accordant.diagnostics.render import render
-
             raise self.CollectError(render(error.diagnostics, color=False)) from None
         for claim in self.claims:
             yield ClaimItem.from_parent(self, name=claim[1], claim=claim)

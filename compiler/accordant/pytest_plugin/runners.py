@@ -11,7 +11,7 @@ from collections.abc import Awaitable, Callable, Iterator, Mapping
 from contextlib import contextmanager
 from functools import lru_cache
 from pathlib import Path
-from typing import Any, Final, NoReturn, TypeAlias, assert_never
+from typing import Any, Final, NoReturn, assert_never
 
 import pytest
 from accordant_runtime.cluster.cluster import Cluster
@@ -46,7 +46,7 @@ from accordant.testing.model_based.cast import TIMEOUT, Cast, Player
 from accordant.testing.model_based.connection import PlayError
 from accordant.typecheck.names.imports import imported
 
-Body: TypeAlias = Callable[[Any], Awaitable[None]]
+type Body = Callable[[Any], Awaitable[None]]
 
 CHECK_SECONDS: Final = 30.0
 """How long the check of a test's traces may take."""

@@ -28,6 +28,7 @@ from accordant.report.text import (
 from accordant.report.text.layout import WIDTH
 from accordant.report.text.plurals import plural
 from accordant.report.text.verify import is_refuted
+lazy from accordant.report.html.recovery import recovery_plots
 
 
 def text(document: Document, details: bool = False, width: int = WIDTH) -> str:
@@ -119,7 +120,6 @@ def part(document: Document, tone: Tone, spec: Spec | None, steps: Execution | N
     """
     from accordant.report.html import runs as of_runs
     from accordant.report.html import torture, verify
-    from accordant.report.html.recovery import recovery_plots
 
     match document:
         case proofs.Verification():

@@ -5,11 +5,11 @@ readings of a line can be tried before one is chosen (`recovery.py`). The table 
 """
 
 from collections.abc import Iterable, Mapping
-from typing import Any, TypeAlias
+from typing import Any
 
 from lark import Lark
 
-Stack: TypeAlias = tuple[int, Any]
+type Stack = tuple[int, Any]
 """The state on top, and the stack below it."""
 
 END = "$END"

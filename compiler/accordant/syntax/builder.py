@@ -10,7 +10,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from functools import reduce
 from itertools import pairwise
-from typing import Any, NamedTuple, TypeAlias, TypeVar, cast
+from typing import Any, NamedTuple, cast
 
 from lark import Token, Tree, v_args
 from lark.tree import Meta
@@ -22,9 +22,8 @@ from accordant.syntax import tree
 from accordant.syntax.awaits import with_plain_awaits
 from accordant.syntax.upgrades import Upgrading, with_upgrades
 
-Node = TypeVar("Node")
-Body: TypeAlias = tuple[str | None, tuple[tree.Statement, ...]]
-_Entry: TypeAlias = tuple[tree.Expression, tree.Expression]
+type Body = tuple[str | None, tuple[tree.Statement, ...]]
+type _Entry = tuple[tree.Expression, tree.Expression]
 
 
 def span_at(place: Meta | Token, source: Source) -> Span:
@@ -45,7 +44,7 @@ def clean_documentation(text: str) -> str:
     return "\n".join(line.rstrip() for line in lines).strip("\n")
 
 
-def present(parts: Sequence[Node | None]) -> tuple[Node, ...]:
+def present[Node](parts: Sequence[Node | None]) -> tuple[Node, ...]:
     """Return the parts that are there: Lark gives None for an optional one that is not."""
     return tuple(part for part in parts if part is not None)
 
@@ -122,7 +121,7 @@ class Else:
     body: tuple[tree.Statement, ...]
 
 
-def _known(parts: Sequence[Node | Mistaken | None]) -> tuple[Node, ...]:
+def _known[Node](parts: Sequence[Node | Mistaken | None]) -> tuple[Node, ...]:
     """Return the parts that are there and were understood."""
     return tuple(part for part in parts if part is not None and not isinstance(part, Mistaken))
 

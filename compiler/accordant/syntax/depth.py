@@ -6,7 +6,7 @@ same order. Other chains stay as they are, since their shape counts in `SPEC_SHA
 """
 
 from collections.abc import Iterator, Sequence
-from typing import Final, TypeAlias, cast
+from typing import Final, cast
 
 from lark import Token, Tree
 
@@ -16,7 +16,7 @@ from accordant.syntax.indentation import CLOSING, DEDENT, INDENT, Problem
 DEEPEST: Final = 120
 """Levels of a syntax tree. The stages after this one walk a tree by recursion."""
 
-_Tree: TypeAlias = Tree[Token]
+type _Tree = Tree[Token]
 
 _CHAINS: Final = {"AND": "and", "OR": "or", "PLUS": "sum", "MINUS": "sum"}
 _OPPOSITE: Final = {"PLUS": ("MINUS", "-"), "MINUS": ("PLUS", "+")}

@@ -14,7 +14,7 @@ there, so it still does if a spec replaces the holder's type by an enum with suc
 """
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
-from typing import Any, TypeAlias
+from typing import Any
 
 from msgspec import Struct
 from msgspec.structs import astuple, replace
@@ -23,7 +23,7 @@ from accordant.diagnostics import Code, Diagnostics, Label, Span
 from accordant.diagnostics.placed import preorder
 from accordant.syntax import tree
 
-Importable: TypeAlias = (
+Importable = (
     tree.OpaqueDeclaration
     | tree.OrderedDeclaration
     | tree.CounterDeclaration

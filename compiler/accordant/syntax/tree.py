@@ -6,7 +6,7 @@ class for each of its forms, and nothing else. They are `Struct`s: so many datac
 of a second to define, each time that a command starts.
 """
 
-from typing import Literal, TypeAlias, Union
+from typing import Literal
 
 from msgspec import Struct
 
@@ -66,7 +66,7 @@ class TupleType(Struct, frozen=True):
     span: Span
 
 
-TypeExpression: TypeAlias = "NamedType | OptionType | SetType | ListType | MapType | TupleType"
+type TypeExpression = NamedType | OptionType | SetType | ListType | MapType | TupleType
 
 
 # --- expressions -----------------------------------------------------------------------
@@ -345,40 +345,40 @@ class SurvivesExpression(Struct, frozen=True):
     span: Span
 
 
-Expression: TypeAlias = Union[
-    "NameExpression",
-    "BoolLiteral",
-    "IntLiteral",
-    "NoneLiteral",
-    "SomeExpression",
-    "TupleExpression",
-    "SetExpression",
-    "Comprehension",
-    "FieldExpression",
-    "IndexExpression",
-    "CallExpression",
-    "AggregateExpression",
-    "Generator",
-    "SetBuilder",
-    "ListExpression",
-    "ListBuilder",
-    "MapExpression",
-    "MapBuilder",
-    "SliceExpression",
-    "ConditionalExpression",
-    "Lambda",
-    "KeywordArgument",
-    "AskExpression",
-    "AwaitExpression",
-    "FreshExpression",
-    "FirstExpression",
-    "UnaryExpression",
-    "BinaryExpression",
-    "IsExpression",
-    "Quantifier",
-    "SentExpression",
-    "SurvivesExpression",
-]
+type Expression = (
+    NameExpression
+    | BoolLiteral
+    | IntLiteral
+    | NoneLiteral
+    | SomeExpression
+    | TupleExpression
+    | SetExpression
+    | Comprehension
+    | FieldExpression
+    | IndexExpression
+    | CallExpression
+    | AggregateExpression
+    | Generator
+    | SetBuilder
+    | ListExpression
+    | ListBuilder
+    | MapExpression
+    | MapBuilder
+    | SliceExpression
+    | ConditionalExpression
+    | Lambda
+    | KeywordArgument
+    | AskExpression
+    | AwaitExpression
+    | FreshExpression
+    | FirstExpression
+    | UnaryExpression
+    | BinaryExpression
+    | IsExpression
+    | Quantifier
+    | SentExpression
+    | SurvivesExpression
+)
 
 
 class Binder(Struct, frozen=True):
@@ -405,7 +405,7 @@ class PendingBinder(Struct, frozen=True):
     span: Span
 
 
-AnyBinder: TypeAlias = Binder | SetBinder | PendingBinder
+AnyBinder = Binder | SetBinder | PendingBinder
 
 
 # --- patterns --------------------------------------------------------------------------
@@ -444,9 +444,7 @@ class LiteralPattern(Struct, frozen=True):
     span: Span
 
 
-Pattern: TypeAlias = (
-    "NamePattern | TuplePattern | CasePattern | SomePattern | NonePattern | LiteralPattern"
-)
+type Pattern = NamePattern | TuplePattern | CasePattern | SomePattern | NonePattern | LiteralPattern
 
 
 class SomePattern(Struct, frozen=True):
@@ -690,32 +688,32 @@ class Try(Struct, frozen=True):
     span: Span
 
 
-Statement: TypeAlias = Union[
-    "Await",
-    "Return",
-    "Jump",
-    "While",
-    "Try",
-    "Perform",
-    "Assign",
-    "Clear",
-    "If",
-    "Match",
-    "Let",
-    "For",
-    "Send",
-    "Reply",
-    "Broadcast",
-    "Become",
-    "OutputStatement",
-    "Pick",
-    "Arm",
-    "Disarm",
-    "Require",
-    "Assert",
-    "Assume",
-    "Linearize",
-]
+type Statement = (
+    Await
+    | Return
+    | Jump
+    | While
+    | Try
+    | Perform
+    | Assign
+    | Clear
+    | If
+    | Match
+    | Let
+    | For
+    | Send
+    | Reply
+    | Broadcast
+    | Become
+    | OutputStatement
+    | Pick
+    | Arm
+    | Disarm
+    | Require
+    | Assert
+    | Assume
+    | Linearize
+)
 
 
 # --- declarations ----------------------------------------------------------------------
@@ -880,7 +878,7 @@ class ProcedureDeclaration(Struct, frozen=True):
     public: bool = False
 
 
-StepKind: TypeAlias = Literal[
+type StepKind = Literal[
     "inductive", "meanwhile", "choose", "always", "shrinks", "never", "every", "by"
 ]
 
@@ -937,7 +935,7 @@ class VariableDeclaration(Struct, frozen=True):
     default: Expression | None = None  # of a shared constant
 
 
-Delay: TypeAlias = tuple[int | Name, int | Name]
+type Delay = tuple[int | Name, int | Name]
 """The ends of a range of delays: milliseconds, or the names of settings."""
 
 
@@ -1078,7 +1076,7 @@ class Expected(Struct, frozen=True):
     span: Span
 
 
-ScenarioItem: TypeAlias = "Instance | GivenStep | OpenSteps | Expected"
+type ScenarioItem = Instance | GivenStep | OpenSteps | Expected
 
 
 class ScenarioDeclaration(Struct, frozen=True):
@@ -1090,24 +1088,24 @@ class ScenarioDeclaration(Struct, frozen=True):
     span: Span
 
 
-Declaration: TypeAlias = Union[
-    "OpaqueDeclaration",
-    "OrderedDeclaration",
-    "CounterDeclaration",
-    "EnumDeclaration",
-    "RecordDeclaration",
-    "UnionDeclaration",
-    "SignatureDeclaration",
-    "ParameterDeclaration",
-    "QuorumDeclaration",
-    "ByzantineDeclaration",
-    "DefinitionDeclaration",
-    "FunctionDeclaration",
-    "PropertyDeclaration",
-    "VariableDeclaration",
-    "RoleDeclaration",
-    "ScenarioDeclaration",
-]
+type Declaration = (
+    OpaqueDeclaration
+    | OrderedDeclaration
+    | CounterDeclaration
+    | EnumDeclaration
+    | RecordDeclaration
+    | UnionDeclaration
+    | SignatureDeclaration
+    | ParameterDeclaration
+    | QuorumDeclaration
+    | ByzantineDeclaration
+    | DefinitionDeclaration
+    | FunctionDeclaration
+    | PropertyDeclaration
+    | VariableDeclaration
+    | RoleDeclaration
+    | ScenarioDeclaration
+)
 
 
 class Import(Struct, frozen=True):

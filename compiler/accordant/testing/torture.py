@@ -14,7 +14,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from random import Random
-from typing import Final, Literal, TypeAlias
+from typing import Final, Literal
 
 from accordant_runtime.calls import application_questions
 from accordant_runtime.cluster.clients import Load, LoadOptions
@@ -53,7 +53,7 @@ from accordant.conformance.trace import (
 from accordant.model.system import Model
 
 APPLICATION: Final = "accordant_runtime.kv.service:application"
-Outcome: TypeAlias = Literal["right", "wrong", "unknown"]
+type Outcome = Literal["right", "wrong", "unknown"]
 _PROPERTIES_EVERY: Final = 100
 """Steps between evaluations of the properties of a spec that may not be proved."""
 

@@ -4,7 +4,7 @@ Nothing refers to what is in a handler, a formula or a scenario. So all of these
 that are to be checked, and what is left of a spec is small.
 """
 
-from typing import Protocol, TypeVar
+from typing import Protocol
 
 from msgspec.structs import replace
 
@@ -15,9 +15,6 @@ from accordant.typecheck.environment.channels import handlers
 class _Named(Protocol):
     @property
     def name(self) -> tree.Name: ...
-
-
-_Part = TypeVar("_Part", bound=_Named)
 
 
 def among(fragment: tree.Protocol, whole: tree.Protocol) -> tree.Protocol:
@@ -70,6 +67,6 @@ def _bare(
     return tuple(replace(procedure, body=()) for procedure in procedures)
 
 
-def _joined(whole: tuple[_Part, ...], parts: tuple[_Part, ...]) -> tuple[_Part, ...]:
+def _joined[Part: _Named](whole: tuple[Part, ...], parts: tuple[Part, ...]) -> tuple[Part, ...]:
     names = {part.name.text for part in parts}
     return (*(part for part in whole if part.name.text not in names), *parts)

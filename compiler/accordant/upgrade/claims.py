@@ -5,7 +5,6 @@ check that only if the new version continues or converts what the old claim read
 """
 
 from collections.abc import Iterator
-from typing import TypeAlias
 
 from accordant.typecheck.tree import checked
 from accordant.upgrade.handlers import canonical
@@ -14,8 +13,8 @@ from accordant.upgrade.pairing import Pairing, Place
 from accordant.upgrade.programs import Programs
 from accordant.upgrade.renaming import owner_of
 
-Claim: TypeAlias = checked.Property | checked.Linearizable
-_Event: TypeAlias = checked.Message | checked.Request | checked.Output
+type Claim = checked.Property | checked.Linearizable
+_Event = checked.Message | checked.Request | checked.Output
 
 
 def claims_of(protocol: checked.Protocol) -> list[Claim]:

@@ -7,7 +7,7 @@ once, for all nodes. So the model grows only by what has changed.
 
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterator, Sequence
-from typing import Any, TypeVar
+from typing import Any
 
 from msgspec.structs import replace
 
@@ -15,10 +15,8 @@ from accordant.typecheck.tree import checked, terms, walk
 from accordant.upgrade.pairing import Place
 from accordant.upgrade.renaming import owner_of, signature_of
 
-_T = TypeVar("_T")
 
-
-def canonical(root: _T) -> _T:
+def canonical[T](root: T) -> T:
     """Return a tree that equals that of any other with the same meaning and structure."""
     numbers: dict[int, int] = {}
 

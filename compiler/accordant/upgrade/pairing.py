@@ -13,7 +13,7 @@ one version to the next, apart from histories, which only formulas read.
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass
 from itertools import count
-from typing import Final, Literal, TypeVar
+from typing import Final, Literal
 
 from msgspec.structs import replace
 
@@ -24,7 +24,6 @@ from accordant.upgrade.extension import Extension, events_of, field_default, top
 from accordant.upgrade.renaming import Translation, owner_of
 from accordant.upgrade.result import Incompatible, incompatible
 
-_Event = TypeVar("_Event", checked.Message, checked.Request, checked.Output)
 Place = tuple[str, str]
 """A variable: its role, which is empty for a global one, and its name. A state is `state`."""
 Operation = tuple[str, str]
@@ -149,7 +148,9 @@ class Pairing:
         names += (name for one in self.old.public for name in (one.request, one.returns))
         return (name for name in names if name is not None and name not in self._last_events)
 
-    def _returning_fields(self, old: _Event, new: _Event) -> dict[str, str]:
+    def _returning_fields[Event: (checked.Message, checked.Request, checked.Output)](
+        self, old: Event, new: Event
+    ) -> dict[str, str]:
         """Return other names for the old fields that the last version lacks and the new one has."""
         last = self._last_events.get(old.name, old)
         returning = {one.name for one in new.fields} - {one.name for one in last.fields}
@@ -160,7 +161,9 @@ class Pairing:
             if one.name in returning
         }
 
-    def _events(self, olds: Sequence[_Event], news: Sequence[_Event]) -> tuple[_Event, ...]:
+    def _events[Event: (checked.Message, checked.Request, checked.Output)](
+        self, olds: Sequence[Event], news: Sequence[Event]
+    ) -> tuple[Event, ...]:
         found = {one.name: one for one in news}
         for before in olds:
             old, new = self._with_types(before), found.get(before.name)
@@ -184,10 +187,14 @@ class Pairing:
                 self.notes.append(f"old nodes discard `{one.name}`")
         return tuple(found.values())
 
-    def _with_types(self, old: _Event) -> _Event:
+    def _with_types[Event: (checked.Message, checked.Request, checked.Output)](
+        self, old: Event
+    ) -> Event:
         return replace(old, fields=self.from_old.of(old.fields))
 
-    def _merged(self, before: _Event, old: _Event, new: _Event) -> _Event | None:
+    def _merged[Event: (checked.Message, checked.Request, checked.Output)](
+        self, before: Event, old: Event, new: Event
+    ) -> Event | None:
         """Return the signature that has the fields of both; None if they stay apart."""
         renamed = self._returning_fields(old, new)
         own_fields = (replace(one, name=renamed.get(one.name, one.name)) for one in old.fields)
@@ -248,7 +255,9 @@ class Pairing:
         # An outbox outlasts a stop, also if the new version no longer uses one.
         return replace(merged, channels=channels, reliable=new.reliable or old.reliable)
 
-    def _conflict(self, old: _Event, new: _Event) -> Incompatible | None:
+    def _conflict[Event: (checked.Message, checked.Request, checked.Output)](
+        self, old: Event, new: Event
+    ) -> Incompatible | None:
         if _order(old) != _order(new):
             message = f"the links of `{new.name}` change from {_order(old)} to {_order(new)}"
             return incompatible(message, new.span, "give the new message another name", old.span)

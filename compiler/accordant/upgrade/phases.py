@@ -18,7 +18,7 @@ their halted nodes never migrate.
 
 import re
 from collections.abc import Callable, Mapping
-from typing import Any, TypeAlias, TypeVar, cast, get_args
+from typing import Any, cast, get_args
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -51,8 +51,7 @@ from accordant.upgrade.composition import Composed
 from accordant.upgrade.gates import symbol_of
 from accordant.upgrade.result import Version
 
-_T = TypeVar("_T")
-Part: TypeAlias = tuple[Model, Callable[[str], bool]]
+type Part = tuple[Model, Callable[[str], bool]]
 """Some actions, and which properties, by name, they are to preserve in this form."""
 
 
@@ -153,7 +152,7 @@ def _is_disabled(action: Action) -> bool:
     return action.guard == FALSE or any(negation(part) in parts for part in parts)
 
 
-def _given(part: _T, known: Mapping[Symbol, Term]) -> _T:
+def _given[T](part: T, known: Mapping[Symbol, Term]) -> T:
     """Return actions or properties with values in place of some symbols."""
     found: Any = part
     if isinstance(part, tuple):
@@ -164,4 +163,4 @@ def _given(part: _T, known: Mapping[Symbol, Term]) -> _T:
         )
     elif isinstance(part, get_args(Term)):
         found = transform(found, lambda atom: known.get(atom.symbol, atom))
-    return cast(_T, found)
+    return cast(T, found)

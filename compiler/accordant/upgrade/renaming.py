@@ -11,7 +11,7 @@ new ones.
 
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
-from typing import Any, Final, TypeAlias, TypeVar, cast
+from typing import Any, Final, cast
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -22,10 +22,7 @@ from accordant.typecheck.tree.checked import Expression
 from accordant.upgrade.extension import Extension
 from accordant.upgrade.result import incompatible
 
-_T = TypeVar("_T")
-Signature: TypeAlias = (
-    checked.Message | checked.Request | checked.Output | checked.Question | checked.Timer
-)
+Signature = checked.Message | checked.Request | checked.Output | checked.Question | checked.Timer
 
 OTHER: Final = "other "
 """Marks the variables, states and parameters that a migration reads in `old(…)`."""
@@ -61,7 +58,7 @@ class Translation:
     numbers: Iterator[int] = field(default_factory=lambda: iter(()))
     _renumbered: dict[int, int] = field(default_factory=dict)
 
-    def of(self, root: _T) -> _T:
+    def of[T](self, root: T) -> T:
         """Return a part of the version's checked tree. Raises `Incompatible`."""
         done: dict[int, Any] = {}
 
@@ -78,7 +75,7 @@ class Translation:
                 )
             return done[id(node)]
 
-        return cast(_T, visit(root))
+        return cast(T, visit(root))
 
     def _is_lost_mark(self, node: object) -> bool:
         return isinstance(node, checked.Linearize) and node.claim in self.lost
@@ -110,7 +107,7 @@ class Translation:
         """Return statements of a role."""
         return self._becoming(role, self.of(tuple(body)))
 
-    def _becoming(self, role: str, node: _T) -> _T:
+    def _becoming[T](self, role: str, node: T) -> T:
         def rule(part: object) -> object:
             if isinstance(part, checked.Become):
                 return self.become(role, part.state, part.span)

@@ -2,18 +2,18 @@
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
-from typing import Literal, TypeAlias
+from typing import Literal
 
 from accordant.diagnostics import Code, Diagnostic, Label, Span, SpecError
 from accordant.frontend import Compiled
 from accordant.typecheck.tree import checked
 
-Mode: TypeAlias = Literal["rolling", "stop", "rollback"]
-Direction: TypeAlias = Literal["upgrade", "rollback"]
-Kind: TypeAlias = Literal[
+type Mode = Literal["rolling", "stop", "rollback"]
+type Direction = Literal["upgrade", "rollback"]
+type Kind = Literal[
     "type", "message", "request", "output", "question", "variable", "timer", "handler", "parameter"
 ]
-Key: TypeAlias = tuple[Kind, str, str]
+type Key = tuple[Kind, str, str]
 """A declaration: its kind, its role (empty if it has none), and its name."""
 
 

@@ -4,7 +4,7 @@ Either can make a proof say less without any verdict changing.
 """
 
 from collections.abc import Hashable, Iterator
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -18,7 +18,7 @@ from accordant.typecheck.tree.walk import all_statements
 from accordant.upgrade.claims import claims_of
 from accordant.upgrade.handlers import canonical
 
-_Claim: TypeAlias = checked.Property | checked.Linearizable | checked.Scenario
+type _Claim = checked.Property | checked.Linearizable | checked.Scenario
 
 _DECLARED: Final = (
     checked.Variable,

@@ -14,7 +14,7 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial
 from itertools import count
-from typing import Any, Literal, TypeAlias, TypeVar
+from typing import Any, Literal
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -24,11 +24,10 @@ from accordant.typecheck.tree import checked, terms, types, walk
 from accordant.typecheck.tree.checked import Expression
 from accordant.upgrade.result import incompatible
 
-_T = TypeVar("_T")
-_Value: TypeAlias = Callable[[Sequence[Expression]], Expression]
+type _Value = Callable[[Sequence[Expression]], Expression]
 """A variable: its value below some keys, which may be none."""
-_Loop: TypeAlias = tuple[checked.Pattern, Expression]
-Reading: TypeAlias = Literal["migrated", "stored", "step"]
+type _Loop = tuple[checked.Pattern, Expression]
+type Reading = Literal["migrated", "stored", "step"]
 """How old nodes are read. `step` is `stored` for a node that changes version, else `migrated`."""
 _HELP = "formulas read an old node through the migration: assign a simpler expression"
 
@@ -50,19 +49,19 @@ class View(Struct, frozen=True):
     timers: tuple[tuple[checked.Timer, checked.Timer], ...]
 
 
-def viewed(root: _T, views: Sequence[View], numbers: count[int], how: Reading = "migrated") -> _T:
+def viewed[T](root: T, views: Sequence[View], numbers: count[int], how: Reading = "migrated") -> T:
     """Return code or a formula that reads other nodes through the views, the last one first."""
     for view in reversed(views):
         root = _Reader(view, numbers).applied(root, how)
     return root
 
 
-def _reading(
-    root: _T,
+def _reading[T](
+    root: T,
     read: Callable[[Any, list[Expression]], Any],
     after: Callable[[Any], Any],
     history: Callable[[Expression], Expression] | None = None,
-) -> _T:
+) -> T:
     """Rewrite what reads the state, each variable together with its keys; then all other nodes.
 
     `history` rewrites the bodies of histories instead.
@@ -99,7 +98,7 @@ class _Reader:
         self._stored = _Run(view.stored, view.state, numbers).values
         self._computed: set[Span] = set()  # the places of `.next` and `.previous` in the migration
 
-    def applied(self, root: _T, how: Reading) -> _T:
+    def applied[T](self, root: T, how: Reading) -> T:
         history = partial(self.applied, how="stored")
         if any(isinstance(node, checked.Keys) for node in checked.walk(root)):
             root = walk.mapped(root, self._entry_by_entry)
@@ -220,7 +219,7 @@ class _Run:
         self.values: dict[str, _Value] = {}
         self._block(program, _Context({}))
 
-    def _now(self, node: _T, context: _Context) -> _T:
+    def _now[T](self, node: T, context: _Context) -> T:
         values = dict(self.values)
 
         def read(part: Any, keys: list[Expression]) -> Expression | None:

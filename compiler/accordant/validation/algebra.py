@@ -7,7 +7,7 @@ which uninterpreted functions read its content.
 
 from collections.abc import Iterator
 from dataclasses import replace
-from typing import Final, TypeVar
+from typing import Final
 
 from accordant.validation import logic
 from accordant.validation.logic import (
@@ -83,7 +83,6 @@ from accordant.validation.values import (
 )
 
 CollectionType = ListType | SetType | MapType
-_Keyed = TypeVar("_Keyed", bound=Set | Map)
 
 ROLE: Final = Symbol("role", (NODE,), TAG)
 """The number of a node's role. Any other string has none of these numbers."""
@@ -544,7 +543,7 @@ def entry(table: Map, key: Value) -> Value:
     return substituted(table.value, dict(zip(table.variables, row, strict=True)))
 
 
-def retyped(collection: _Keyed, type_: Type, row: Row) -> _Keyed:
+def retyped[Keyed: Set | Map](collection: Keyed, type_: Type, row: Row) -> Keyed:
     """Return a set or map with the variables `row`, which are the columns of a wider type."""
     if type_ == collection.type:
         return opened(collection, row)
@@ -557,7 +556,7 @@ def retyped(collection: _Keyed, type_: Type, row: Row) -> _Keyed:
     return replace(collection, type=type_, variables=row, condition=there)
 
 
-def aligned(one: _Keyed, other: _Keyed) -> tuple[_Keyed, _Keyed]:
+def aligned[Keyed: Set | Map](one: Keyed, other: Keyed) -> tuple[Keyed, Keyed]:
     """Return two sets or maps with the same new variables."""
     type_ = join(one.type, other.type)
     row = tuple(map(logic.fresh, sorts(type_)))

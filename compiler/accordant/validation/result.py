@@ -1,9 +1,9 @@
 """The results of translation validation, as plain data."""
 
 from dataclasses import dataclass
-from typing import Final, Literal, TypeAlias
+from typing import Final, Literal
 
-Status: TypeAlias = Literal["validated", "undecided", "unsupported", "differs"]
+type Status = Literal["validated", "undecided", "unsupported", "differs"]
 """`undecided`: neither proved nor refuted. `unsupported`: outside the subset of Python."""
 
 INDEXES: Final = "indexes"

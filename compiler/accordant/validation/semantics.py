@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from functools import cached_property, partial
-from typing import TypeAlias, assert_never
+from typing import assert_never
 
 from accordant.model import layout, sorts, term
 from accordant.model.clocks import rounded
@@ -46,7 +46,7 @@ from accordant.validation.world import (
     readers,
 )
 
-Scope: TypeAlias = Mapping[term.Var, Value]
+type Scope = Mapping[term.Var, Value]
 
 
 class Semantics:

@@ -1,7 +1,7 @@
 """Which Python values stand for the values of a type of the spec."""
 
 from dataclasses import dataclass, replace
-from typing import Final, Literal, TypeAlias
+from typing import Final, Literal
 
 from accordant.validation.logic import BOOL, INT, NODE, Sort
 from accordant.validation.python.source import Class, Unsupported
@@ -75,9 +75,7 @@ class NoType:
     """The type of the elements of an empty collection."""
 
 
-Type: TypeAlias = (
-    AtomType | ProductType | OptionType | UnionType | ListType | SetType | MapType | NoType
-)
+type Type = AtomType | ProductType | OptionType | UnionType | ListType | SetType | MapType | NoType
 
 BOOLEAN: Final = AtomType(BOOL)
 INTEGER: Final = AtomType(INT)

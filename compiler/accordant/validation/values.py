@@ -6,7 +6,7 @@ the columns of an element or key. Nothing else has these variables free.
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
-from typing import Any, Final, TypeAlias, TypeVar
+from typing import Any, Final
 
 from accordant.validation import logic
 from accordant.validation.logic import BOOL, FALSE, INT, TRUE, Row, Substitution, Term
@@ -114,7 +114,7 @@ class Loop:
     sorting: str = ""
 
 
-Items: TypeAlias = tuple[Item | Loop, ...]
+type Items = tuple[Item | Loop, ...]
 
 
 @dataclass(frozen=True, eq=False, slots=True)
@@ -155,10 +155,9 @@ class View:
     journal: bool = False
 
 
-Value: TypeAlias = (
+type Value = (
     Atom | Constant | Product | Object | Choice | Sequence | Set | Map | Stream | Reference | View
 )
-_Binder = TypeVar("_Binder", bound=Sequence | Set | Map | Loop)
 
 UNSORTED: Final = "unsorted"
 """The order of a set or dict, which differs between processes."""
@@ -238,7 +237,7 @@ def substituted_items(items: Items, values: Substitution) -> Items:
     return _Substitution(values).items(items)
 
 
-def opened(binder: _Binder, row: Row | None = None) -> _Binder:
+def opened[Binder: Sequence | Set | Map | Loop](binder: Binder, row: Row | None = None) -> Binder:
     """Return a collection or loop with new variables, or with `row` in their place."""
     row = tuple(logic.fresh_like(binder.variables).values()) if row is None else row
     return _Substitution(dict(zip(binder.variables, row, strict=True))).inside(binder, row)
@@ -276,11 +275,11 @@ class _Substitution:
             for item in items
         )
 
-    def _binder(self, binder: _Binder) -> _Binder:
+    def _binder[Binder: Sequence | Set | Map | Loop](self, binder: Binder) -> Binder:
         names = logic.fresh_like(binder.variables)
         return _Substitution({**self._values, **names}).inside(binder, tuple(names.values()))
 
-    def inside(self, binder: _Binder, row: Row) -> _Binder:
+    def inside[Binder: Sequence | Set | Map | Loop](self, binder: Binder, row: Row) -> Binder:
         new: dict[str, Any] = {"variables": row}
         for name in ("condition", "length", "handle"):
             if (term := getattr(binder, name, None)) is not None:

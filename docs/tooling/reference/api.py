@@ -74,11 +74,11 @@ def _first_export(origin: tuple[str, str]) -> tuple[str, str]:
 @cache
 def _exports(package: str) -> dict[str, tuple[str, str]]:
     """Return the module of each exported name, and its name there."""
-    stub = ROOT / _PACKAGES[package] / "__init__.pyi"
+    path = ROOT / _PACKAGES[package] / "__init__.py"
     found = {
         alias.asname or alias.name: (node.module or "", alias.name)
-        for node in ast.parse(stub.read_text("utf-8")).body
-        if isinstance(node, ast.ImportFrom)
+        for node in ast.parse(path.read_text("utf-8")).body
+        if isinstance(node, ast.ImportFrom) and node.is_lazy
         for alias in node.names
     }
     return {name: found[name] for name in sorted(found, key=lambda name: (name[0].isupper(), name))}

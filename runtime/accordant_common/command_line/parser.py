@@ -5,6 +5,7 @@ import re
 from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Any, Final, NoReturn
+lazy from difflib import get_close_matches
 
 from accordant_common.command_line.numbers import positive, seconds, whole
 from accordant_common.errors import AccordantError
@@ -98,7 +99,5 @@ def check_text(options: argparse.Namespace, refusal: type[AccordantError] = Comm
 
 def _meant(word: str, known: Sequence[str]) -> str:
     """Return the question whether one of the `known` words is meant, or nothing."""
-    from difflib import get_close_matches  # seldom needed, and slow to load
-
     close = get_close_matches(word.partition("=")[0], known, 1)
     return f"; did you mean `{close[0]}`?" if close else ""

@@ -5,12 +5,17 @@ The two wheels must share no file, so the runtime's cannot have a script called 
 
 import re
 from typing import Final
-
-from accordant_common.lazy import has_compiler
+lazy from importlib.util import find_spec
 
 _ADVICE: Final = re.compile(
     r"(?<=`)accordant (node|store|commit|queue|members|certs|cluster backup|cluster restore)\b"
 )
+
+
+def has_compiler() -> bool:
+    """Whether the package `accordant` is installed. A plain folder of that name does not count."""
+    found = find_spec("accordant")
+    return found is not None and found.has_location
 
 
 def program() -> str:

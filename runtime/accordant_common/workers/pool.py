@@ -14,13 +14,9 @@ from collections.abc import Callable, Generator, Iterable, Iterator
 from concurrent.futures import FIRST_COMPLETED, Future, wait
 from contextlib import AbstractContextManager
 from dataclasses import dataclass
-from typing import Final, Generic, TypeAlias, TypeVar
+from typing import Final
 
 from accordant_common.errors import AccordantError
-
-S = TypeVar("S")
-P = TypeVar("P")
-A = TypeVar("A")
 
 _GRACE: Final = 2.0
 """Seconds after the deadline before processes are ended that did not heed it."""
@@ -34,7 +30,7 @@ class WorkerPoolError(AccordantError):
 
 
 @dataclass(frozen=True, slots=True)
-class Job(Generic[S, P, A]):
+class Job[S, P, A]:
     """What pieces of work have in common.
 
     `begin` is a function of a module of ours. It is given `setup` once in each process, and returns
@@ -46,7 +42,7 @@ class Job(Generic[S, P, A]):
 
 
 @dataclass(frozen=True, slots=True)
-class Piece(Generic[P]):
+class Piece[P]:
     """One piece of work.
 
     `half`: which half of the pool may answer it, 0 or 1; None: anybody. In the two halves strings
@@ -64,7 +60,7 @@ class Lost:
     reason: str = ""
 
 
-Ask: TypeAlias = Callable[[bytes, int], "Future[bytes | None]"]
+type Ask = Callable[[bytes, int], Future[bytes | None]]
 """Have a piece answered by a half of the pool. None: the processes that tried it have ended."""
 
 
@@ -81,7 +77,7 @@ class WorkerPool(ABC):
         """Return what came of a piece. Raises `WorkerPoolError`."""
         return future.result()
 
-    def share(
+    def share[S, P, A](
         self,
         job: Job[S, P, A],
         pieces: Iterable[Piece[P]],
@@ -122,7 +118,7 @@ class WorkerPool(ABC):
         yield from ((piece, Lost()) for piece, _ in working.values())
 
 
-def _next(ahead: deque[Piece[P]], supply: Iterator[Piece[P]], half: int) -> Piece[P] | None:
+def _next[P](ahead: deque[Piece[P]], supply: Iterator[Piece[P]], half: int) -> Piece[P] | None:
     """Return the first piece that a half may answer, if there is one among the next."""
     for piece in ahead:
         if piece.half in (None, half):

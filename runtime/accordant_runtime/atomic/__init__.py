@@ -3,6 +3,24 @@
 docs/products/atomic-commit.md describes the public names. Each is imported on first use.
 """
 
-from accordant_common.lazy import lazy_exports
+lazy from accordant_runtime.atomic.databases import Databases
+lazy from accordant_runtime.atomic.errors import (
+    Aborted,
+    OutcomeUnknown,
+    SplitTransaction,
+    Unavailable,
+    UsageError,
+)
+lazy from accordant_runtime.atomic.results import Branch, Outcome, Transaction
 
-__getattr__, __dir__ = lazy_exports(__name__)
+__all__ = [
+    "Aborted",
+    "Branch",
+    "Databases",
+    "Outcome",
+    "OutcomeUnknown",
+    "SplitTransaction",
+    "Transaction",
+    "Unavailable",
+    "UsageError",
+]

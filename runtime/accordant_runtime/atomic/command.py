@@ -9,7 +9,7 @@ import time
 from collections.abc import Sequence
 from contextlib import closing
 from functools import partial
-from typing import Final, NoReturn, TypeAlias
+from typing import Final, NoReturn
 
 from accordant_common.command_line.failures import failure_fields
 from accordant_common.command_line.progress import progress
@@ -28,7 +28,7 @@ _BAD_INPUT: Final = 2
 _INTERRUPTED: Final = 130
 
 
-_Result: TypeAlias = dict[str, object]
+type _Result = dict[str, object]
 """The fields for `--json`. A command fills them in as it goes, so they outlast a failure."""
 
 

@@ -6,7 +6,6 @@ any unrelated database. Such a member `is_created`.
 
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import closing
-from typing import TypeAlias
 
 from msgspec.structs import replace
 
@@ -21,7 +20,7 @@ from accordant_runtime.services.copies.rule import Standing
 from accordant_runtime.services.copies.sources import Member
 from accordant_runtime.services.copies.standing import Survey
 
-Accept: TypeAlias = Callable[[Sequence[str]], None]
+type Accept = Callable[[Sequence[str]], None]
 """Raises `Refused` unless the operator accepts some doubts."""
 
 

@@ -11,7 +11,7 @@ import time
 from collections import deque
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, suppress
-from typing import Final, TypeVar
+from typing import Final
 
 from accordant_runtime.atomic.errors import Unavailable, UsageError
 from accordant_runtime.services.sql.database import PATIENCE
@@ -31,7 +31,6 @@ except ImportError as missing:
         f"atomic commit needs psycopg ({missing}): pip install 'psycopg[binary]'", name="psycopg"
     ) from None
 
-_T = TypeVar("_T")
 
 _TRUSTED_SECONDS: Final = 1.0
 """A connection that was idle for longer is tested, since a failed call has an unknown outcome."""
@@ -74,7 +73,7 @@ class Pool:
         """Have a connection ready."""
         self.run()
 
-    def use(self, work: Callable[[Server], _T]) -> _T:
+    def use[T](self, work: Callable[[Server], T]) -> T:
         """Lend a connection. After an error it is dropped, so it never reconnects unchecked."""
         turn = self._turns.setdefault(os.getpid(), threading.RLock())
         try:
@@ -89,7 +88,7 @@ class Pool:
             except RuntimeError:
                 pass
 
-    def _lend(self, work: Callable[[Server], _T]) -> _T:
+    def _lend[T](self, work: Callable[[Server], T]) -> T:
         database = self._take() or self._open()
         try:
             result = work(database)

@@ -10,10 +10,9 @@ import threading
 from collections.abc import Callable
 from functools import partial
 from types import FrameType
-from typing import Final, TypeAlias, TypeVar
+from typing import Final
 
-_T = TypeVar("_T")
-_Handler: TypeAlias = Callable[[int, FrameType | None], object]
+type _Handler = Callable[[int, FrameType | None], object]
 _NUMBERS: Final = tuple(signal.valid_signals())
 _ACTION_BYTES: Final = 1024
 """More than a `struct sigaction` has on any system. Its content is only passed back."""
@@ -34,7 +33,7 @@ class Signals:
         self._raised: BaseException | None = None
         self._defers = False
 
-    def watch(self, work: Callable[[], _T]) -> _T:
+    def watch[T](self, work: Callable[[], T]) -> T:
         """Run `work`. If a handler raises meanwhile, so does this, whoever has caught it."""
         if threading.current_thread() is not threading.main_thread():
             return work()

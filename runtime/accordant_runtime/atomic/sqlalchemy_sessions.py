@@ -184,9 +184,7 @@ def _check(engine: Engine, sites: Sites) -> None:
 
 def _binds(session: Session) -> set[Any]:
     """Return the engines and connections that a session is known to use."""
-    # The attribute is public from SQLAlchemy 2.1 on.
-    several = getattr(session, "binds", None) or getattr(session, "_Session__binds", {})
-    return {session.bind, *several.values()}
+    return {session.bind, *session.binds.values()}
 
 
 def _login(connection: Connection, sites: Sites) -> Login:

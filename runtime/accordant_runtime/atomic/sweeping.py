@@ -5,7 +5,7 @@ import threading
 import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 from accordant_common.errors import AccordantError
 
@@ -15,7 +15,7 @@ from accordant_runtime.atomic.protocol import Node, spec
 from accordant_runtime.atomic.results import Branch, Outcome
 from accordant_runtime.atomic.sites import Site
 
-Report: TypeAlias = Callable[[Branch, Outcome], object]
+type Report = Callable[[Branch, Outcome], object]
 
 _logger: Final = logging.getLogger("accordant_runtime.atomic")
 

@@ -24,6 +24,9 @@ from accordant_runtime.atomic.psycopg_connections import ConnectionParticipant
 from accordant_runtime.atomic.results import Transaction
 from accordant_runtime.atomic.signals import Signals
 from accordant_runtime.atomic.sites import Login, Sites
+from accordant_runtime.libraries import require_supported
+lazy from accordant_runtime.atomic.django_connections import WRAPPER, DjangoParticipant
+lazy from accordant_runtime.atomic.sqlalchemy_sessions import SessionParticipant
 
 _logger: Final = logging.getLogger("accordant_runtime.atomic")
 _FLUSHES: Final = 100
@@ -227,15 +230,12 @@ class Writer:
         if isinstance(connection, psycopg.Connection):
             return ConnectionParticipant(connection, self)
         if orm := sys.modules.get("sqlalchemy.orm"):
-            from accordant_runtime.atomic.sqlalchemy_sessions import SessionParticipant
-
             if isinstance(connection, orm.scoped_session):
                 connection = connection()
             if isinstance(connection, orm.Session):
+                require_supported("sqlalchemy", UsageError)
                 return SessionParticipant(connection, self)
         if django := sys.modules.get("django.db"):
-            from accordant_runtime.atomic.django_connections import WRAPPER, DjangoParticipant
-
             if connection is django.connection:
                 connection = django.connections[django.DEFAULT_DB_ALIAS]
             if isinstance(connection, WRAPPER):

@@ -3,6 +3,16 @@
 The public names are imported on first use: a node's process uses none of them.
 """
 
-from accordant_common.lazy import lazy_exports
+lazy from accordant_runtime.cluster.cluster import Cluster
+lazy from accordant_runtime.cluster.driver import Driver, NodeDown, NodeOutput
+lazy from accordant_runtime.cluster.errors import ClusterFailure
+lazy from accordant_runtime.cluster.simulated import SimulatedCluster
 
-__getattr__, __dir__ = lazy_exports(__name__)
+__all__ = [
+    "Cluster",
+    "ClusterFailure",
+    "Driver",
+    "NodeDown",
+    "NodeOutput",
+    "SimulatedCluster",
+]

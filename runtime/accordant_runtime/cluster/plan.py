@@ -56,6 +56,7 @@ from accordant_runtime.storage.directory import (
 )
 from accordant_runtime.storage.store import BEGINNING, COMMITS
 from accordant_runtime.types import by_spec_name
+lazy from accordant_runtime.host.security import certificates
 
 HOST = "127.0.0.1"
 _LOWEST, _HIGHEST = 12_000, 32_000
@@ -393,9 +394,6 @@ def _free(stack: ExitStack, wanted: Address | None, reserved: ExitStack) -> Addr
 
 def _certificates(layout: Layout, members: Iterable[NodeId]) -> TlsFiles:
     """Return the files of certificates; those that are missing are made."""
-    # Only clusters with TLS need it, and it takes long to load.
-    from accordant_runtime.host.security import certificates
-
     directory = layout.certificates.resolve()
     files = TlsFiles(directory / "ca.pem", directory)
     try:

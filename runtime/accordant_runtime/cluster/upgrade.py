@@ -12,7 +12,7 @@ from collections.abc import Callable, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager, nullcontext, suppress
 from functools import cache, partial
 from pathlib import Path
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 from msgspec import structs
 
@@ -46,7 +46,7 @@ from accordant_runtime.module_copies import adopted
 from accordant_runtime.storage.directory import StorageError
 from accordant_runtime.versions import Upgrade, upgrade_from
 
-Turn: TypeAlias = Callable[[Sequence[NodeId]], AbstractAsyncContextManager[object]]
+type Turn = Callable[[Sequence[NodeId]], AbstractAsyncContextManager[object]]
 """Is entered while some nodes change their version: it can delay that, and keep others off them."""
 
 BACK_SECONDS: Final = 60.0

@@ -5,7 +5,7 @@ from collections.abc import Callable, Collection, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field, replace
 from pathlib import Path
-from typing import Any, TypeAlias
+from typing import Any
 
 from accordant_runtime.calls import services
 from accordant_runtime.cluster.errors import ClusterFailure
@@ -46,7 +46,7 @@ from accordant_runtime.storage.store import DATABASE
 from accordant_runtime.types import Types, spec_name
 from accordant_runtime.versions import Upgrade, upgrade_from
 
-Check: TypeAlias = Callable[[Mapping[NodeId, Preview]], str]
+type Check = Callable[[Mapping[NodeId, Preview]], str]
 """Checks stored state and returns how, in words, or raises `StorageError`."""
 
 

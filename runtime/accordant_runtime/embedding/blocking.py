@@ -6,7 +6,7 @@ import os
 from collections.abc import Awaitable, Callable
 from contextlib import AbstractAsyncContextManager, AbstractContextManager, nullcontext, suppress
 from time import monotonic
-from typing import Any, Final, Self, TypeVar, cast, overload
+from typing import Any, Final, Self, cast, overload
 
 from accordant_runtime import threads
 from accordant_runtime.contract import Message
@@ -14,8 +14,6 @@ from accordant_runtime.embedding import open_transactions
 from accordant_runtime.embedding.endpoint import TIMEOUT, Endpoint, Outputs
 from accordant_runtime.host.application import HostError, RequestError
 from accordant_runtime.host.bridge import Where
-
-T = TypeVar("T")
 
 GRACE: Final = 0.25
 """Seconds after a timeout for which a thread waits for the event loop's more precise error."""
@@ -26,7 +24,9 @@ class _ClosedDuringCall(RequestError):
     """The event loop has ended before the work did. A request may have run."""
 
 
-def wait(future: threads.Future[T], loop: asyncio.AbstractEventLoop, timeout: float | None) -> bool:
+def wait[T](
+    future: threads.Future[T], loop: asyncio.AbstractEventLoop, timeout: float | None
+) -> bool:
     """Wait for work on another thread's loop, and cancel it if that stops. False if it is late."""
     deadline = math.inf if timeout is None else monotonic() + max(timeout, 0) + GRACE
     while not future.done():
@@ -56,7 +56,7 @@ class Blocking:
             return self._run(lambda: self._endpoint.request(request, timeout=left), left)
 
     @overload
-    def call(
+    def call[T](
         self,
         request: Message,
         answer: type[T],
@@ -136,7 +136,7 @@ class Blocking:
         """Whether the event loop runs."""
         return self._endpoint.loop is not None and self._endpoint.loop.is_running()
 
-    def do(self, action: Callable[[], T], timeout: float | None = None) -> T:
+    def do[T](self, action: Callable[[], T], timeout: float | None = None) -> T:
         """Call a function on the event loop, and return its result."""
 
         async def work() -> T:
@@ -144,7 +144,7 @@ class Blocking:
 
         return self.run(work, timeout)
 
-    def run(self, work: Callable[[], Awaitable[T]], timeout: float | None = None) -> T:
+    def run[T](self, work: Callable[[], Awaitable[T]], timeout: float | None = None) -> T:
         """Await something on the event loop, and return its result.
 
         Shortly after `timeout` seconds, this cancels `work` and raises `TimeoutError`. The error
@@ -158,7 +158,7 @@ class Blocking:
         """Have the endpoint ready during a block, which gets what is left of the timeout."""
         return nullcontext(timeout)
 
-    def _run(self, work: Callable[[], Awaitable[T]], timeout: float | None) -> T:
+    def _run[T](self, work: Callable[[], Awaitable[T]], timeout: float | None) -> T:
         future = self._begin(work)
         try:
             return self._result(future, timeout)
@@ -166,7 +166,7 @@ class Blocking:
             with suppress(RuntimeError):  # the loop is closed
                 future.cancel()  # after a timeout or Ctrl-C
 
-    def _begin(self, work: Callable[[], Awaitable[T]]) -> threads.Future[T]:
+    def _begin[T](self, work: Callable[[], Awaitable[T]]) -> threads.Future[T]:
         loop = self._endpoint.loop
         if loop is None or not self.running:
             raise RequestError(f"{self.id} is not open")
@@ -183,7 +183,7 @@ class Blocking:
 
         return threads.run_on(loop, awaited())
 
-    def _result(self, future: threads.Future[T], timeout: float | None) -> T:
+    def _result[T](self, future: threads.Future[T], timeout: float | None) -> T:
         assert self._endpoint.loop is not None
         if not wait(future, self._endpoint.loop, timeout):
             raise TimeoutError(

@@ -9,14 +9,15 @@ import os
 from collections.abc import Callable
 from functools import lru_cache
 from importlib import import_module
-from typing import Any, Final, NamedTuple, TypeAlias
+from typing import Any, Final, NamedTuple
 from weakref import WeakKeyDictionary
 
 from accordant_runtime.host.application import RequestError
+from accordant_runtime.libraries import require_supported
 from accordant_runtime.services.sql.submission_table import Target
 
-Row: TypeAlias = tuple[str, str, str]
-Insert: TypeAlias = Callable[[Any, Target, Row], Any]
+type Row = tuple[str, str, str]
+type Insert = Callable[[Any, Target, Row], Any]
 
 _INSERT: Final = "INSERT INTO {} (request, fields, instance) VALUES ({})"
 
@@ -144,8 +145,8 @@ def _on_session(session: Any, target: Target, row: Row) -> None:
 
 def _choose_bind(session: Any, target: Target) -> object:
     """Return the one of a session's `binds` that has the table, or None for its usual choice."""
-    by_model = getattr(session, "binds", None) or getattr(session, "_Session__binds", {})  # 2.0
-    binds = list(dict.fromkeys(by_model.values()))
+    require_supported("sqlalchemy", RequestError)
+    binds = list(dict.fromkeys(session.binds.values()))
     if not binds or (session.bind is not None and _leads_to(session, session.bind, target)):
         return None
     if len(binds) > 1:

@@ -7,7 +7,7 @@ from contextlib import asynccontextmanager
 from contextvars import copy_context
 from functools import lru_cache
 from pathlib import Path
-from typing import Any, Final, Self, TypeVar, overload
+from typing import Any, Final, Self, overload
 
 from accordant_runtime.calls import Calls
 from accordant_runtime.contexts import call_in_copy
@@ -22,8 +22,6 @@ from accordant_runtime.wire.calls import Unavailable, without_adapter_error
 
 TIMEOUT: Final = 10.0
 """The default timeout of requests and calls, in seconds."""
-
-T = TypeVar("T")
 
 
 class _AdapterTimeoutError(TimeoutError):
@@ -63,7 +61,7 @@ class Endpoint(ABC):
             return await self._request(request)
 
     @overload
-    async def call(
+    async def call[T](
         self,
         request: Message,
         answer: type[T],

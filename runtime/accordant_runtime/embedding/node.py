@@ -6,7 +6,7 @@ from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import replace
 from inspect import isawaitable, iscoroutine, iscoroutinefunction
 from pathlib import Path
-from typing import Any, Final, Literal, Self, TypeVar
+from typing import Any, Final, Literal, Self
 
 from prometheus_client import generate_latest
 
@@ -31,8 +31,6 @@ from accordant_runtime.host.monitoring.logger import node_logger
 from accordant_runtime.load import ModuleLike, load
 from accordant_runtime.module_copies import counterpart
 from accordant_runtime.settings import declared_settings
-
-_T = TypeVar("_T")
 
 _LEVELS: Final = "debug", "info", "warning", "error", "critical"
 
@@ -271,7 +269,7 @@ class EmbeddedNode(LocalNode):
         self._notice.told()
         return self.host.error()
 
-    async def _telling(self, work: Awaitable[_T]) -> _T:
+    async def _telling[T](self, work: Awaitable[T]) -> T:
         try:
             return await work
         except HostError:

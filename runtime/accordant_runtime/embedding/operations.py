@@ -5,7 +5,7 @@ import sys
 from collections.abc import Callable, Mapping
 from functools import partial
 from importlib import import_module
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from accordant_runtime.calls import Values, needing_cluster
 from accordant_runtime.caveats import log_caveats
@@ -36,8 +36,8 @@ from accordant_runtime.types import (
 from accordant_runtime.wire.fragments import DEFAULT_MESSAGE_LIMIT
 from accordant_runtime.wire.messages import Checker
 from accordant_runtime.wire.values import UnfitError
-
-T = TypeVar("T")
+lazy from accordant_runtime.services.mapping.locking import sqlalchemy_lender as lender
+lazy from accordant_runtime.services.mapping.locking.django_lender import DjangoLender
 
 _KEPT_SERVICES: Final = 256
 _services: Final[dict[tuple[object, ...], _Service]] = {}
@@ -46,7 +46,7 @@ _places: Final[dict[Module, dict[str, Tables]]] = {}
 """The latest tables of each module's services. No deletion may cascade from one to another."""
 
 
-def operations(
+def operations[T](
     kind: Callable[[Any], T],
     tables: Tables,
     session: object = None,
@@ -92,8 +92,6 @@ def operations(
 
 
 def _through_django(service: _Service, session: object, *, is_async: bool) -> Any:
-    from accordant_runtime.services.mapping.locking.django_lender import DjangoLender
-
     if session is not None:
         raise ConfigError(
             "with Django's models, `operations` takes no connection; to choose a database, give "
@@ -110,8 +108,6 @@ def _through_django(service: _Service, session: object, *, is_async: bool) -> An
 def _through_sqlalchemy(service: _Service, session: object, *, is_async: bool) -> Any:
     if "sqlalchemy" not in sys.modules:
         raise ConfigError("each `Rows` needs a model of Django, or else each one of SQLAlchemy")
-    from accordant_runtime.services.mapping.locking import sqlalchemy_lender as lender
-
     if (given := lender.is_async(session)) is None:
         raise ConfigError(
             "with SQLAlchemy, the third argument of `operations` is the session or the connection "

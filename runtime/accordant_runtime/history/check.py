@@ -14,7 +14,7 @@ from collections.abc import Hashable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from graphlib import CycleError, TopologicalSorter
 from itertools import pairwise
-from typing import Literal, TypeAlias, Union, cast
+from typing import Literal, cast
 
 from accordant_runtime.history.model import SequentialModel
 from accordant_runtime.history.operation import Operation
@@ -69,7 +69,7 @@ class Unknown:
     steps: int
 
 
-Verdict: TypeAlias = Union[Linearizable, Illegal, Unknown]
+type Verdict = Linearizable | Illegal | Unknown
 
 FIRST_QUOTA = 1_000
 """Steps in a part's first turn; each round doubles it, so that turning costs nothing."""

@@ -31,7 +31,6 @@ an order at most as long leads on. By induction the search comes to the end of o
 
 from collections.abc import Hashable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
-from typing import TypeAlias
 
 from accordant_runtime.history.model import SequentialModel
 from accordant_runtime.history.operation import Operation
@@ -47,12 +46,12 @@ class Start:
     placed: frozenset[int] = frozenset()
 
 
-Configuration: TypeAlias = tuple[int, int, int, Hashable]
+type Configuration = tuple[int, int, int, Hashable]
 """(first, mask, used, state): all responded operations before `first` are placed, and of those
 from it on the ones in `mask`, whose lowest bit is `first` and is not set; `used` are the
 pending ones that are placed. Offsets keep the numbers small in a long history."""
 
-Move: TypeAlias = tuple[tuple[int, ...], Configuration]
+type Move = tuple[tuple[int, ...], Configuration]
 """Operations to place next, by index in the history, and what that leads to."""
 
 

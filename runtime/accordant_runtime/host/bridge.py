@@ -4,7 +4,7 @@ It unpacks the payloads in outputs and questions, and shows each output to the s
 """
 
 from collections.abc import Awaitable, Callable, Mapping
-from typing import Any, TypeAlias
+from typing import Any
 from uuid import uuid4
 
 from accordant_runtime.calls import draws
@@ -12,7 +12,7 @@ from accordant_runtime.contract import Message, Module
 from accordant_runtime.host.application import Application, Node
 from accordant_runtime.payload_boundary import boundary_of
 
-Where: TypeAlias = Callable[[Any], object]
+type Where = Callable[[Any], object]
 
 
 class Bridge:

@@ -40,7 +40,7 @@ import tomllib
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, replace
 from pathlib import Path
-from typing import Annotated, Any, Final, TypeVar
+from typing import Annotated, Any, Final
 
 import msgspec
 import tomli_w
@@ -74,7 +74,6 @@ from accordant_runtime.wire.messages import Checker
 from accordant_runtime.wire.values import UnfitError
 
 _NAME: Final = re.compile(r"[A-Za-z0-9_][A-Za-z0-9_.-]{0,62}")
-_T = TypeVar("_T")
 
 
 class ConfigError(AccordantError):
@@ -421,7 +420,7 @@ def read_constants(path: Path) -> dict[str, dict[str, Json]]:
     )
 
 
-def _read(path: Path, take: Callable[[dict[str, Any]], _T]) -> _T:
+def _read[T](path: Path, take: Callable[[dict[str, Any]], T]) -> T:
     """Return what `take` makes of a TOML file. An error may quote a misplaced URL."""
     try:
         return _parsed(path, take)
@@ -430,7 +429,7 @@ def _read(path: Path, take: Callable[[dict[str, Any]], _T]) -> _T:
     raise ConfigError(message)
 
 
-def _parsed(path: Path, take: Callable[[dict[str, Any]], _T]) -> _T:
+def _parsed[T](path: Path, take: Callable[[dict[str, Any]], T]) -> T:
     """Return what `take` makes of a TOML file."""
     try:
         text = read_text(path)
@@ -599,7 +598,7 @@ def _tls(table: _TlsTable, base: Path) -> TlsFiles:
     return TlsFiles(ca, ca.parent if table.directory is None else base / table.directory)
 
 
-def _typed(data: object, type_: type[_T], prefix: str = "") -> _T:
+def _typed[T](data: object, type_: type[T], prefix: str = "") -> T:
     try:
         return msgspec.convert(data, type_)
     except msgspec.ValidationError as error:

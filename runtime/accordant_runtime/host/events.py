@@ -2,9 +2,9 @@
 
 import asyncio
 from contextvars import Context
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
-Event: TypeAlias = tuple[int, Any, Any]
+type Event = tuple[int, Any, Any]
 
 DELIVER: Final = 0
 """A message and its sender."""

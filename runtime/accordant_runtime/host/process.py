@@ -9,7 +9,7 @@ from dataclasses import replace
 from importlib import import_module
 from pathlib import Path
 from types import FrameType
-from typing import Any, Final, TypeVar, cast
+from typing import Any, Final, cast
 
 from accordant_common import hangups
 
@@ -22,8 +22,6 @@ from accordant_runtime.host.host import Host, HostError, Options
 from accordant_runtime.host.lifecycle import ApplicationError, make
 from accordant_runtime.host.monitoring.logger import node_logger
 from accordant_runtime.user_modules import import_user_module, located
-
-T = TypeVar("T")
 
 STOPPED: Final = 0
 FAILED: Final = 1
@@ -137,7 +135,7 @@ def _cancelled_by_signals() -> Iterator[None]:
         let_go()
 
 
-def run_as_processes_do(work: Coroutine[Any, Any, T]) -> T:
+def run_as_processes_do[T](work: Coroutine[Any, Any, T]) -> T:
     """Run a coroutine on the event loop that nodes have as processes: uvloop where there is one.
 
     What is there already is meant to stay. The garbage collector need not look at it again and

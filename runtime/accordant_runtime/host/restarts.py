@@ -10,14 +10,14 @@ forgotten nothing either: then the rest of the state is stored at the end.
 """
 
 from collections.abc import Iterator, Mapping
-from typing import Any, Final, Literal, TypeAlias
+from typing import Any, Final, Literal
 
 from accordant_runtime.contract import Message, Module, NodeId, Role, pausing, stopping
 from accordant_runtime.frozen import is_frozen_map
 from accordant_runtime.storage.directory import StorageError
 
-Beginning: TypeAlias = Literal["start", "recover", "go on"]
-Bounds: TypeAlias = tuple[int, int]
+type Beginning = Literal["start", "recover", "go on"]
+type Bounds = tuple[int, int]
 
 WHOLE: Final = "whole"
 """The note of a store that has had the whole state of its node from the first step on."""

@@ -19,12 +19,11 @@ what it is sent.
 
 import asyncio
 from collections.abc import Callable, Sequence
-from typing import TypeAlias
 
 from accordant_runtime.host.events import Event
 from accordant_runtime.storage.files import ValueFile, ValueFiles
 
-Ready: TypeAlias = Callable[[Event, Sequence[ValueFile]], None]
+type Ready = Callable[[Event, Sequence[ValueFile]], None]
 
 
 class Staging:

@@ -24,6 +24,7 @@ from accordant_runtime.services.snapshots import Reading, Snapshot
 from accordant_runtime.services.sql.database_urls import scheme
 from accordant_runtime.services.sql.tables import Table, table_name
 from accordant_runtime.types import MapShape, SetShape
+lazy from accordant_runtime.services.engines import postgresql, sqlite
 
 SERVICE: Final = "Database"
 PAGE: Final = 1000
@@ -111,13 +112,9 @@ def _tables(declaration: Declaration, identity: Identity | None) -> dict[str, Ta
 @contextmanager
 def _snapshot(reading: Reading, url: str) -> Iterator[Snapshot]:
     if scheme(url) == "sqlite":
-        from accordant_runtime.services.engines import sqlite
-
         with sqlite.snapshot(reading, url) as found:
             yield found
     else:
-        from accordant_runtime.services.engines import postgresql  # which needs psycopg
-
         with postgresql.snapshot(reading, url) as (found, _):
             yield found
 

@@ -11,7 +11,7 @@ log, one that only reads is answered from a state that is recent enough.
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from enum import Enum
-from typing import Final, TypeAlias
+from typing import Final
 
 from accordant_runtime.kv.expiry import EXPIRY, Options, TimeError, set_options
 from accordant_runtime.kv.keyspace import BUCKETS, LONGEST_VALUE, Keyspace
@@ -19,7 +19,7 @@ from accordant_runtime.kv.numbers import HIGHEST, LOWEST, NOT_AN_INTEGER, cursor
 from accordant_runtime.kv.pattern import LONGEST_PATTERN, Pattern
 from accordant_runtime.kv.resp import OK, Arguments, Failure, Reply, Simple
 
-Execute: TypeAlias = Callable[[Keyspace, Arguments], Reply]
+type Execute = Callable[[Keyspace, Arguments], Reply]
 
 
 class Access(Enum):

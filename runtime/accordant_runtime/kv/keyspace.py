@@ -18,7 +18,7 @@ copy takes no time, whatever there is, and each bucket that is taken a little.
 
 from collections.abc import Iterator, Mapping
 from heapq import heapify, heappop, heappush
-from typing import Final, TypeAlias
+from typing import Final
 from zlib import crc32
 
 import msgspec
@@ -289,7 +289,7 @@ class Keyspace:
                 heappush(self._due, (at, key))
 
 
-_Before: TypeAlias = tuple[bytes, int, int] | None
+type _Before = tuple[bytes, int, int] | None
 """What a key was: value, version and expiry; None if it was not there."""
 
 

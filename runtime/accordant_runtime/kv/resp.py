@@ -14,7 +14,7 @@ The format: https://redis.io/docs/latest/develop/reference/protocol-spec/
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Final, TypeAlias
+from typing import Final
 
 from accordant_runtime.replicated.log.batch import Arguments as Arguments
 from accordant_runtime.replicated.log.waiting import Failure as Failure
@@ -51,9 +51,20 @@ class NullArray:
     """The null that stands for an array: RESP2 has two nulls, RESP3 one."""
 
 
-Reply: TypeAlias = (
-    "bytes | int | float | bool | Simple | Failure | Verbatim | Push | NullArray"
-    " | Sequence[Reply] | Mapping[bytes, Reply] | frozenset[bytes] | None"
+type Reply = (
+    bytes
+    | int
+    | float
+    | bool
+    | Simple
+    | Failure
+    | Verbatim
+    | Push
+    | NullArray
+    | Sequence[Reply]
+    | Mapping[bytes, Reply]
+    | frozenset[bytes]
+    | None
 )
 
 OK: Final = Simple(b"OK")

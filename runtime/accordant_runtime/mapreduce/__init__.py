@@ -6,6 +6,8 @@ the same for any number of workers, tasks and partitions, wherever they run and 
 docs/products/mapreduce.md describes the public names. Each is imported on first use.
 """
 
-from accordant_common.lazy import lazy_exports
+lazy from accordant_runtime.mapreduce.api import Summary, run
+lazy from accordant_runtime.mapreduce.errors import BadInput, JobFailed
+lazy from accordant_runtime.mapreduce.plan import Progress
 
-__getattr__, __dir__ = lazy_exports(__name__)
+__all__ = ["BadInput", "JobFailed", "Progress", "Summary", "run"]

@@ -22,6 +22,8 @@ from accordant_runtime.mapreduce.options import SPLITS_PER_WORKER
 from accordant_runtime.mapreduce.output import write_output
 from accordant_runtime.mapreduce.plan import Finished, Input, MapTask, Plan, Progress
 from accordant_runtime.mapreduce.request import Request
+lazy from accordant_runtime.mapreduce.on_dask import connected, run_on_dask
+lazy from accordant_runtime.mapreduce.running import Settings, run_job
 
 _DASK_SPLIT_BYTES: Final = 64 << 20
 _DASK_PARTITION_BYTES: Final = 256 << 20
@@ -150,8 +152,6 @@ def _locally(
     directory: Path,
     show: Callable[[Progress], None],
 ) -> Finished:
-    from accordant_runtime.mapreduce.running import Settings, run_job
-
     settings = Settings(
         plan._replace(partitions=request.partitions or workers),
         workers,
@@ -170,8 +170,6 @@ def _on_dask(
     directory: Path,
     show: Callable[[Progress], None],
 ) -> Finished:
-    from accordant_runtime.mapreduce.on_dask import connected, run_on_dask
-
     size = sum(map(size_of, files))
     with connected(*scheduler_address(address)) as machines:
         threads = max(1, sum(machines.client.nthreads().values()))

@@ -3,7 +3,7 @@
 from argparse import Namespace
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager
-from typing import Final, TypeAlias
+from typing import Final
 
 from accordant_common.command_line.progress import progress
 
@@ -13,7 +13,7 @@ from accordant_runtime.mapreduce.messages import say
 from accordant_runtime.mapreduce.plan import Progress
 from accordant_runtime.mapreduce.request import Request
 
-Display: TypeAlias = Callable[[], AbstractContextManager[Callable[[Progress], None]]]
+type Display = Callable[[], AbstractContextManager[Callable[[Progress], None]]]
 
 FAILED: Final = 1
 BAD_INPUT: Final = 2

@@ -1,10 +1,10 @@
 """The order of keys, and their partitions. Keys that Python finds equal are one key in both."""
 
 import math
-from typing import Any, TypeAlias
+from typing import Any
 from zlib import crc32
 
-Rank: TypeAlias = tuple[str, Any]
+type Rank = tuple[str, Any]
 """A key in a form that can be compared with that of any other, and has no class of the job's."""
 
 

@@ -10,12 +10,12 @@ from collections.abc import Iterable, Iterator, Sequence
 from itertools import groupby
 from operator import itemgetter
 from pathlib import Path
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 from uuid import uuid4
 
 from accordant_runtime.mapreduce.keys import Rank
 
-Group: TypeAlias = tuple[Rank, Any, list[bytes]]
+type Group = tuple[Rank, Any, list[bytes]]
 """A key's rank, the key, and its encoded values."""
 
 OPEN_AT_ONCE = 32

@@ -13,6 +13,7 @@ from accordant_common.command_line.spelling import respelled
 from accordant_common.errors import without_passwords
 
 from accordant_runtime.node_command.options import DESCRIPTION, GROUPS, add_options
+lazy from accordant_runtime.node_command.run import INPUT_ERRORS, run
 
 
 class _Parser(argparse.ArgumentParser):
@@ -49,8 +50,6 @@ def main(arguments: Sequence[str] | None = None) -> int:
 
 
 def _run(options: argparse.Namespace) -> int:
-    from accordant_runtime.node_command.run import INPUT_ERRORS, run  # slow, so not for `--help`
-
     try:
         return run(options)
     except (*INPUT_ERRORS, OSError) as error:

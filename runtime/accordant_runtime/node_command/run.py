@@ -7,7 +7,7 @@ import sys
 from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
 from dataclasses import replace
-from typing import Final, TypeAlias
+from typing import Final
 
 from accordant_common.command_line.progress import progress
 from accordant_common.command_line.spelling import spelled
@@ -30,10 +30,11 @@ from accordant_runtime.load import LoadError, load
 from accordant_runtime.storage.directory import StorageError
 from accordant_runtime.storage.memory import NO_DIRECTORY
 from accordant_runtime.storage.store import MissingData
+lazy from accordant_runtime.cluster.recovery import force_new_cluster, restore_backup
 
 INPUT_ERRORS: Final = (LoadError, ConfigError, StorageError, ClusterFailure)
 
-StateCheck: TypeAlias = Callable[[Module, Mapping[NodeId, Preview]], str]
+type StateCheck = Callable[[Module, Mapping[NodeId, Preview]], str]
 """Checks stored state against a module's spec, and returns what it checked."""
 
 
@@ -164,8 +165,6 @@ def _joins(module: Module, config: ClusterConfig, options: argparse.Namespace) -
 
 
 def _recover(module: Module, config: ClusterConfig, options: argparse.Namespace) -> int:
-    from accordant_runtime.cluster.recovery import force_new_cluster, restore_backup
-
     modes = ("restore", "force_new_cluster", "init", "join", "rollback")
     given = [f"--{mode.replace('_', '-')}" for mode in modes if getattr(options, mode)]
     if len(given) > 1:

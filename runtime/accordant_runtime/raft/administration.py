@@ -15,7 +15,7 @@ from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 from shutil import rmtree
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from accordant_common.errors import AccordantError
 
@@ -33,7 +33,6 @@ from accordant_runtime.wire.directory import Entry
 SECONDS: Final = 60.0
 _ANSWER_SECONDS: Final = 2.0
 _PAUSE: Final = 0.05
-_T = TypeVar("_T")
 
 
 class MembershipError(AccordantError):
@@ -288,7 +287,7 @@ class Administration:
 
     # --- asking ----------------------------------------------------------------------------------
 
-    async def _pursue(self, goal: Callable[[Mapping[NodeId, View]], Awaitable[_T]]) -> _T:
+    async def _pursue[T](self, goal: Callable[[Mapping[NodeId, View]], Awaitable[T]]) -> T:
         end, limit = min(
             (time.monotonic() + self._seconds, self._seconds), (self._end, self._timeout)
         )

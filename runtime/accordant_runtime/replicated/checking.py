@@ -20,7 +20,7 @@ from functools import cache
 from importlib import import_module
 from importlib.util import module_from_spec, spec_from_file_location
 from random import Random
-from typing import IO, Any, Final, TypeAlias, get_type_hints
+from typing import IO, Any, Final, get_type_hints
 from unittest import mock
 
 from accordant_common.processes import pipe_for_answers, python
@@ -54,7 +54,7 @@ _ANSWERED: Final = 99
 _IMPORTABLE: Final = "define the class, or the function that makes it, at the top level of a module"
 _importing = False
 
-_Call: TypeAlias = tuple[str, bytes, str]
+type _Call = tuple[str, bytes, str]
 """A method, its encoded arguments, and the call as text. An attribute has no arguments."""
 
 

@@ -9,7 +9,7 @@ from enum import Enum
 from functools import cached_property, lru_cache
 from hashlib import sha256
 from inspect import Parameter
-from typing import Any, Final, TypeAlias, TypeVar
+from typing import Any, Final
 
 from accordant_runtime.payloads import PayloadError, blank
 from accordant_runtime.replicated import determinism
@@ -17,18 +17,16 @@ from accordant_runtime.replicated.divergence.outside_state import Outside
 from accordant_runtime.replicated.errors import ClassError
 from accordant_runtime.replicated.user_objects import bytecode, encoding, shapes
 
-_F = TypeVar("_F", bound=Callable[..., Any])
-_C = TypeVar("_C", bound=type)
-_Path: TypeAlias = tuple[Any, ...]
+type _Path = tuple[Any, ...]
 """Attributes and keys that lead from an instance to a value."""
 _DEEPEST: Final = 4
 """The longest path at which an upgrade is checked."""
 
-Parameters: TypeAlias = tuple[tuple[str, int, bool], ...]
+type Parameters = tuple[tuple[str, int, bool], ...]
 """Of a method: the name and kind of each parameter, and whether it has a default."""
 
 
-def read(method: _F) -> _F:
+def read[F: Callable[..., Any]](method: F) -> F:
     """Mark a method that changes nothing.
 
     Its calls are not written to the Raft log. They are still linearizable, so a call sees every
@@ -38,7 +36,9 @@ def read(method: _F) -> _F:
     return method
 
 
-def version(number: int, *, previous: Callable[[], object] | None = None) -> Callable[[_C], _C]:
+def version[C: type](
+    number: int, *, previous: Callable[[], object] | None = None
+) -> Callable[[C], C]:
     """Mark a class as version `number`. An unmarked class is version 1.
 
     The class `previous` keeps running until all members have this version. A new instance then
@@ -60,7 +60,7 @@ def version(number: int, *, previous: Callable[[], object] | None = None) -> Cal
     if type(number) is not int or number < 1:
         raise ClassError(f"a version is a positive integer, not {number!r}")
 
-    def mark(class_: _C) -> _C:
+    def mark(class_: C) -> C:
         class_.__replicated_version__ = number, previous  # type: ignore[attr-defined]  # a marker
         return class_
 

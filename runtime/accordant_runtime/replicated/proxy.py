@@ -11,7 +11,7 @@ from dataclasses import replace
 from functools import partial
 from pathlib import Path
 from queue import Empty
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from accordant_runtime import threads
 from accordant_runtime.embedding.blocking import FORKED, GRACE, wait
@@ -30,8 +30,6 @@ from accordant_runtime.replicated.tuning import Tuning
 from accordant_runtime.replicated.user_objects import encoding
 from accordant_runtime.replicated.user_objects.object_service import Call, ObjectService
 from accordant_runtime.replicated.user_objects.objects import INVOKE
-
-T = TypeVar("T")
 
 LARGEST_ARGUMENTS: Final = 16 * 1024 * 1024
 _LEVELS: Final = "debug", "info", "warning", "error", "critical"
@@ -229,7 +227,7 @@ class Runner:
             raise reply
         return outcome(reply)
 
-    def run(self, work: Callable[[], Coroutine[Any, Any, T]], timeout: float | None = None) -> T:
+    def run[T](self, work: Callable[[], Coroutine[Any, Any, T]], timeout: float | None = None) -> T:
         """Run a coroutine on the node's event loop, from another thread, for at most `timeout`."""
         self._check_thread()
         if self.service.ended is not None:

@@ -53,6 +53,7 @@ from accordant_runtime.types import (
 from accordant_runtime.user_modules import import_user_module, located, missing_module
 from accordant_runtime.wire.fragments import DEFAULT_MESSAGE_LIMIT
 from accordant_runtime.wire.messages import Checker
+lazy from accordant_runtime.services.mapping.adapter_state import TablesReader
 
 RECORD: Final = "recorded_outputs"
 """The optional method that returns the outputs which the real system has recorded."""
@@ -273,8 +274,6 @@ class Adapter:
         return self._rows.stored(await self._run(READ, method))
 
     async def _stored_in(self, tables: Tables) -> Stored:
-        from accordant_runtime.services.mapping.adapter_state import TablesReader
-
         if self._read_tables is None:
             reader = TablesReader(self._declaration, tables)
             self.resources.push_async_callback(self._threads.run, reader.close)

@@ -7,7 +7,7 @@ Each kind of place has a function `read`, which gets a `Reading`.
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from pathlib import Path
 from types import SimpleNamespace
-from typing import Any, Final, NamedTuple, TypeAlias
+from typing import Any, Final, NamedTuple
 
 from accordant_runtime.codec import CodecError
 from accordant_runtime.contract import Module, NodeId, Role, Write
@@ -26,7 +26,7 @@ from accordant_runtime.services.sql.transaction import Result, Statement
 UNREADABLE: Final = (CodecError, ValueError, TypeError)
 """What decoding a damaged row raises."""
 
-Select: TypeAlias = Callable[[str, str, str], Result]
+type Select = Callable[[str, str, str], Result]
 """Returns the rows for a table, some columns and a condition. Its calls share a transaction."""
 
 

@@ -5,7 +5,7 @@ It is named by its variable and its keys. All keys and values are packed and imm
 """
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Set
-from typing import Any, Final, NamedTuple, TypeAlias
+from typing import Any, Final, NamedTuple
 
 from accordant_runtime.contract import Role
 from accordant_runtime.services.connection import ServiceError
@@ -16,8 +16,8 @@ from accordant_runtime.types import BoolShape, ListShape, MapShape, SetShape, Sh
 READ: Final = "read_state"
 """The optional method of an adapter that returns the service's variables. It may be a `Tables`."""
 
-Row: TypeAlias = tuple[Any, ...]
-Rows: TypeAlias = dict[Row, Any]
+type Row = tuple[Any, ...]
+type Rows = dict[Row, Any]
 
 
 class Layout(NamedTuple):

@@ -6,13 +6,10 @@ import os
 from collections.abc import Callable, Coroutine, Mapping
 from copy import copy
 from functools import wraps
-from typing import Any, Concatenate, ParamSpec, Self, TypeVar
+from typing import Any, Concatenate, Self
 
 from accordant_runtime import threads
 from accordant_runtime.sharded.store import AsyncStore
-
-P = ParamSpec("P")
-T = TypeVar("T")
 
 
 class _Thread:
@@ -38,7 +35,7 @@ class _Thread:
         self._ended.wait()
 
 
-def _blocking(
+def _blocking[**P, T](
     method: Callable[Concatenate[AsyncStore, P], Coroutine[Any, Any, T]],
 ) -> Callable[Concatenate[Store, P], T]:
     @wraps(method)
@@ -70,7 +67,7 @@ class Store:
         self._threads: dict[int, _Thread] = {}
         self._locks: dict[int, Any] = {}
 
-    def _run(self, work: Callable[[AsyncStore], Coroutine[Any, Any, T]]) -> T:
+    def _run[T](self, work: Callable[[AsyncStore], Coroutine[Any, Any, T]]) -> T:
         process = os.getpid()
         with self._locks.setdefault(process, threads.Lock()):
             if process not in self._threads:

@@ -5,7 +5,7 @@ import re
 from collections import Counter
 from collections.abc import Collection
 from contextlib import aclosing, suppress
-from typing import Final, Literal, TypeAlias
+from typing import Final, Literal
 
 from accordant_runtime.sharded import links
 from accordant_runtime.sharded.errors import Damaged, StoreError
@@ -16,7 +16,7 @@ from accordant_runtime.sharded.results import GroupStatus
 from accordant_runtime.sharded.session import Session
 from accordant_runtime.sharded.waiting import each
 
-State: TypeAlias = Literal["ok", "paused", "read-only", "hanging", "unreachable", "damaged"]
+State = Literal["ok", "paused", "read-only", "hanging", "unreachable", "damaged"]
 
 _READ_ONLY: Final = re.compile(r"read.?only|standby", re.IGNORECASE)
 

@@ -6,13 +6,11 @@ from the folder of the directory's SQLite file.
 
 import json
 from time import time
-from typing import Final, TypeVar
+from typing import Final
 
 import msgspec
 
 from accordant_runtime.sharded.errors import Damaged, UsageError
-
-T = TypeVar("T")
 
 FORMAT: Final = 1
 MOST_SLOTS: Final = 16_384
@@ -143,7 +141,7 @@ def decode(text: str) -> Layout:
     return decode_as(Layout, FORMAT, text, "the directory's layout")
 
 
-def decode_as(kind: type[T], format: int, text: str, title: str) -> T:
+def decode_as[T](kind: type[T], format: int, text: str, title: str) -> T:
     """Return the content of a document, which must have some `format`."""
     try:
         data = json.loads(text)

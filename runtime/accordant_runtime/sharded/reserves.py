@@ -17,6 +17,7 @@ from accordant_runtime.services.sql.transaction import Database, Failure
 from accordant_runtime.sharded.errors import Unavailable
 from accordant_runtime.sharded.session import Session
 from accordant_runtime.sharded.waiting import each
+lazy from accordant_runtime.services.engines.postgresql import open_database
 
 SIZE: Final = 8 << 20
 """A checkpoint of SQLite first needs room for the write-ahead log, which has about 4 MiB."""
@@ -84,8 +85,6 @@ def is_full(error: object) -> bool:
 def _reserve_of(session: Session, group: str) -> Iterator[_File | _Table | None]:
     url = session.urls.private(group, session.layout.groups[group].url)
     if scheme(url) in ("postgresql", "postgres"):
-        from accordant_runtime.services.engines.postgresql import open_database  # needs psycopg
-
         with closing(open_database(url, [_GROUP])) as database:
             yield _Table(database)
     else:

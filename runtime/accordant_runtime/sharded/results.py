@@ -3,9 +3,9 @@
 import enum
 from collections.abc import Callable
 from dataclasses import dataclass
-from typing import Final, Literal, TypeAlias
+from typing import Final, Literal
 
-Progress: TypeAlias = Callable[[int, int], object]
+type Progress = Callable[[int, int], object]
 """Gets how much of a command's present phase is done, and how much that has in all."""
 
 

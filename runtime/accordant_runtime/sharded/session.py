@@ -15,7 +15,7 @@ from contextvars import ContextVar
 from functools import partial
 from math import inf
 from time import monotonic
-from typing import TYPE_CHECKING, Any, Final, cast
+from typing import Any, Final, cast
 
 from accordant_runtime.calls import Call, Values
 from accordant_runtime.services.copies.connections import CopyRefused, PartnerConnections, in_thread
@@ -37,9 +37,7 @@ from accordant_runtime.sharded.placement import PAGES
 from accordant_runtime.sharded.protocol import Node, require_assertions
 from accordant_runtime.sharded.urls import Urls
 from accordant_runtime.sharded.waiting import answered, each
-
-if TYPE_CHECKING:
-    from accordant_runtime.sharded.standbys import Standbys
+lazy from accordant_runtime.sharded.standbys import Standbys
 
 FRESH = 1.0
 
@@ -351,8 +349,6 @@ class Session:
         url = self.urls.private(group, self.layout.member(group).url)
         if scheme(url) not in ("postgresql", "postgres"):
             return None
-        from accordant_runtime.sharded.standbys import Standbys  # which needs psycopg
-
         if url not in self._standbys:
             self._standbys[url] = Standbys(group, url)
         return self._standbys[url]

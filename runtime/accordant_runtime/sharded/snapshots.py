@@ -14,7 +14,7 @@ the commit exactly if there was one, and the sum is the spec's `balance` (`only_
 import asyncio
 from collections.abc import AsyncIterator, Callable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager, suppress
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from accordant_runtime import threads
 from accordant_runtime.services.connection import ServiceError
@@ -27,8 +27,7 @@ from accordant_runtime.sharded.errors import Damaged, Unavailable
 from accordant_runtime.sharded.locking import Lock
 from accordant_runtime.sharded.protocol import spec
 from accordant_runtime.sharded.waiting import each
-
-T = TypeVar("T")
+lazy from accordant_runtime.services.engines import postgresql, sqlite
 
 _WITHOUT_TIME_LIMITS: Final = (
     "SELECT set_config(name, '0', true) FROM pg_catalog.pg_settings "
@@ -123,7 +122,7 @@ class _Reader:
             while job := self._jobs.get():
                 job()
 
-    async def _in_thread(self, work: Callable[[], T]) -> T:
+    async def _in_thread[T](self, work: Callable[[], T]) -> T:
         def guarded() -> T:
             try:
                 return work()
@@ -209,13 +208,9 @@ class _Reader:
 def _snapshot(reading: Reading, url: str) -> Iterator[tuple[Snapshot, str]]:
     """Yield a snapshot, and the query for a range of rows in its dialect."""
     if scheme(url) == "sqlite":
-        from accordant_runtime.services.engines import sqlite
-
         with sqlite.snapshot(reading, url) as found:
             yield found, SQL["some"].replace("$", "?")
     else:
-        from accordant_runtime.services.engines import postgresql  # which needs an extra
-
         with postgresql.snapshot(reading, url) as (found, server):
             found.run([(_WITHOUT_TIME_LIMITS, ())])
             yield found, server.sql["some"]

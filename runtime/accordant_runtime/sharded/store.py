@@ -33,6 +33,7 @@ from accordant_runtime.sharded.session import Session, despite_doubts
 from accordant_runtime.sharded.urls import Urls
 from accordant_runtime.sharded.values import checked_name, content_of
 from accordant_runtime.sharded.waiting import each
+lazy from accordant_runtime.sharded.metrics import Metrics
 
 
 class AsyncStore:
@@ -273,8 +274,6 @@ class AsyncStore:
 
         While an interrupted restore or repair keeps clients away, no group counts as `ok`.
         """
-        from accordant_runtime.sharded.metrics import Metrics  # its library is slow to import
-
         groups = await self.status()
         if self._session.layout.interrupted:
             groups = [replace(one, state="damaged") if one.state == "ok" else one for one in groups]

@@ -4,13 +4,10 @@ import asyncio
 from collections.abc import Awaitable, Callable, Iterable
 from random import uniform
 from time import monotonic
-from typing import Final, TypeVar
+from typing import Final
 
 from accordant_runtime.sharded.errors import OutcomeUnknown, Unavailable
 from accordant_runtime.sharded.results import Progress
-
-T = TypeVar("T")
-U = TypeVar("U")
 
 _FIRST_PAUSE: Final = 0.002
 _LONGEST_PAUSE: Final = 0.1
@@ -37,7 +34,7 @@ class Patience:
         self._pause = min(2 * self._pause, _LONGEST_PAUSE)
 
 
-async def answered(attempt: Callable[[], Awaitable[T]], seconds: float) -> T:
+async def answered[T](attempt: Callable[[], Awaitable[T]], seconds: float) -> T:
     """Repeat what may safely run twice, until it has an answer."""
     patience = Patience(seconds)
     while True:
@@ -47,7 +44,7 @@ async def answered(attempt: Callable[[], Awaitable[T]], seconds: float) -> T:
             await patience.pause(error)
 
 
-async def each(
+async def each[T, U](
     work: Callable[[T], Awaitable[U]],
     items: Iterable[T],
     at_once: int = 64,

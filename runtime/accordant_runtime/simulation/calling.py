@@ -10,7 +10,7 @@ next few calls.
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from random import Random
-from typing import Final, Literal, TypeAlias
+from typing import Final, Literal
 
 from accordant_runtime.calls import Call, Calls, Task
 from accordant_runtime.contract import Message, NodeId, Tell
@@ -33,7 +33,7 @@ at all sites would keep a task from getting far."""
 _LINGERING: Final = 0.8
 """The probability that a call of a node that is down waits again, so that it outlasts a restart."""
 
-_Stage: TypeAlias = Literal["arrives", "answered", "unknown"]
+type _Stage = Literal["arrives", "answered", "unknown"]
 
 
 @dataclass(slots=True)

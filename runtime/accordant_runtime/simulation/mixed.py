@@ -14,7 +14,7 @@ from hashlib import sha256
 from itertools import pairwise
 from operator import attrgetter
 from types import ModuleType
-from typing import Any, ClassVar, Final, TypeAlias, cast
+from typing import Any, ClassVar, Final, cast
 
 from accordant_runtime.calls import services
 from accordant_runtime.codec import Codec
@@ -40,7 +40,7 @@ from accordant_runtime.versions import (
     upgrades,
 )
 
-Names: TypeAlias = Mapping[tuple[str, str, str], str]
+type Names = Mapping[tuple[str, str, str], str]
 """The composed name of each declaration of a version, by its kind, role and name."""
 
 ABSENT: Final = object()

@@ -6,7 +6,7 @@ reader wants to know and a replay need not.
 
 from collections.abc import Iterable
 from dataclasses import dataclass
-from typing import Literal, TypeAlias, Union
+from typing import Literal
 
 from accordant_runtime.contract import Message, NodeId
 from accordant_runtime.step import Entry
@@ -71,7 +71,7 @@ class Healed:
     time: int
 
 
-Record: TypeAlias = Union[Taken, Lost, Duplicated, Delayed, Partitioned, Healed]
+type Record = Taken | Lost | Duplicated | Delayed | Partitioned | Healed
 
 
 def steps_of(records: Iterable[Record]) -> tuple[Entry, ...]:

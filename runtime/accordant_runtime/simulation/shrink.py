@@ -9,13 +9,12 @@ at once.
 
 from collections.abc import Callable
 from dataclasses import dataclass, replace
-from typing import TypeAlias
 
 from accordant_runtime.contract import NANOSECONDS
 from accordant_runtime.schedule import Schedule
 from accordant_runtime.step import Entry, Tick
 
-Attempt: TypeAlias = Callable[[Schedule], tuple[Entry, ...] | None]
+type Attempt = Callable[[Schedule], tuple[Entry, ...] | None]
 """Runs a schedule, skipping what is impossible. If it fails in the way that is looked for,
 returns the steps that led there (at most those of the schedule), else None."""
 

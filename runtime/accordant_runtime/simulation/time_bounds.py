@@ -1,7 +1,6 @@
 """What a module's bounds on timers and messages allow next, in simulations and replays."""
 
 from collections.abc import Iterator, Mapping
-from typing import TypeAlias
 
 from accordant_runtime.contract import (
     NANOSECONDS,
@@ -13,7 +12,7 @@ from accordant_runtime.contract import (
     time_bounds,
 )
 
-Sending: TypeAlias = tuple[NodeId, NodeId, Message]
+type Sending = tuple[NodeId, NodeId, Message]
 """A sender, a receiver and a message. As in the model, equal ones are not told apart."""
 
 

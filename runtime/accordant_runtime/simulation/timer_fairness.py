@@ -8,7 +8,7 @@ execution of the model. Jumps are spaced by steps, which leaves room for their c
 
 from collections import Counter
 from random import Random
-from typing import Final, TypeAlias
+from typing import Final
 
 from accordant_runtime.contract import Message, Module
 from accordant_runtime.node import Node
@@ -34,7 +34,7 @@ _LONG_WAIT: Final = 1_000_000
 _DEFERRAL: Final = (20_000, 60_000)
 """How long a frequent timer is deferred at a time, in microseconds."""
 
-_Kind: TypeAlias = tuple[str, str, Message | None]
+type _Kind = tuple[str, str, Message | None]
 """A role and the name of a timer. Private timers share one name, and differ in their values."""
 
 

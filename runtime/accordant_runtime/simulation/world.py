@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from heapq import heapify, heappush
 from itertools import count
 from random import Random
-from typing import Any, Final, Literal, TypeAlias
+from typing import Any, Final, Literal
 
 from accordant_runtime.contract import Arm, Message, NodeId, Send, Tell
 from accordant_runtime.node import Node
@@ -36,7 +36,7 @@ TICK: Final = 10
 ROLLOUT: Final = 11
 CALL: Final = 12  # the last: like the first three, it waits for a paused node
 
-Event: TypeAlias = tuple[int, int, int, Any, Any, Any]
+type Event = tuple[int, int, int, Any, Any, Any]
 """Time, number, kind, node, content, and the sender of a message or the number of a timer.
 
 For a request the last part is True if it has waited for a paused node. calling.py has the events

@@ -24,7 +24,7 @@ from dataclasses import dataclass
 from hashlib import sha256
 from pathlib import Path
 from secrets import token_hex
-from typing import Final, TypeAlias
+from typing import Final
 
 from accordant_common.files import naming, sync, sync_directory, write_all
 
@@ -33,7 +33,7 @@ from accordant_runtime.large_values import Fingerprint, fingerprint
 PREFIX: Final = "value-"
 _PIECE: Final = 1024 * 1024
 
-Place: TypeAlias = tuple[str, tuple[object, ...] | bytes]
+type Place = tuple[str, tuple[object, ...] | bytes]
 """A row's variable and keys. The store's own rows have bytes in place of keys."""
 
 

@@ -51,7 +51,7 @@ from contextlib import closing, suppress
 from dataclasses import dataclass, field
 from functools import partial
 from pathlib import Path
-from typing import Any, Final, Protocol, TypeAlias, get_args
+from typing import Any, Final, Protocol, get_args
 
 from accordant_common.errors import AccordantError
 from accordant_common.files import sync_directory
@@ -109,8 +109,8 @@ BEGINNING: Final = 2 * ROOM
 """Bytes that a directory is to find when it is begun: for its log, and as much for its data."""
 _WRITE: Final = "INSERT OR REPLACE INTO durable VALUES (?, ?, ?, ?, ?, ?, ?)"
 _DELETE: Final = "DELETE FROM durable WHERE number = ?"
-_Row: TypeAlias = tuple[int, str, bytes, bytes, int, int, int]
-_Encoded: TypeAlias = tuple[bytes, bytes]
+_Row = tuple[int, str, bytes, bytes, int, int, int]
+type _Encoded = tuple[bytes, bytes]
 """The keys and the value of a row."""
 _TYPES: Final = get_args(_Row)
 _NUMBERS: Final = struct.Struct(">qq")

@@ -8,7 +8,7 @@ makes sure of, agree on both. What is too large for a frame goes in pieces.
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from struct import Struct
-from typing import Any, TypeAlias
+from typing import Any
 
 import msgspec
 
@@ -50,7 +50,7 @@ _LARGE_BYTES = Struct(">BI")
 
 _encode = msgspec.msgpack.Encoder().encode
 
-Body: TypeAlias = bytes | bytearray
+type Body = bytes | bytearray
 """The body of a message: of a frame, or put together of pieces."""
 
 

@@ -13,7 +13,7 @@ Numbers within 63 bits cost nothing: only what the first decoder refuses is exam
 
 import time
 from collections.abc import Callable
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 import msgspec
 
@@ -31,7 +31,7 @@ from accordant_runtime.types import (
 from accordant_runtime.wire.frames import FrameError
 from accordant_runtime.wire.values import HIGHEST, UNBOUNDED, Nodes, case_of, pairs_of, wire_type
 
-Decode: TypeAlias = Callable[[bytes | bytearray], Any]
+type Decode = Callable[[bytes | bytearray], Any]
 
 _BEGINNING: Final = 1_767_225_600
 """2026, in seconds since 1970."""

@@ -21,7 +21,7 @@ import math
 from collections.abc import Callable, Mapping, Sequence
 from functools import partial, reduce
 from operator import attrgetter, or_
-from typing import Annotated, Any, Final, Literal, TypeAlias, assert_never
+from typing import Annotated, Any, Final, Literal, assert_never
 
 import msgspec
 
@@ -47,9 +47,9 @@ from accordant_runtime.types import (
     has_default,
 )
 
-Convert: TypeAlias = Callable[[Any], Any]
+type Convert = Callable[[Any], Any]
 
-Nodes: TypeAlias = Mapping[NodeId, str] | Sequence[NodeId]
+type Nodes = Mapping[NodeId, str] | Sequence[NodeId]
 """The nodes of a cluster with their roles. Names alone are taken for nodes of any role."""
 
 HIGHEST: Final = 2**63 - 1

@@ -8,11 +8,11 @@ from accordant.finite.runs.histories import History, SequentialObject
 from accordant.finite.steps.successors import machine
 from accordant.finite.structure import Structure
 from accordant.model.system import Model, Requested
-from accordant.modelcheck.explicit.sample import instance
 from accordant.modelcheck.linearizability.slots import with_slots
 from accordant_runtime.history.check import Illegal, Linearizable, check
 from accordant_runtime.history.operation import Operation
 
+from benchmarks.sample_instance import instance
 from tests.compiling import model_of
 
 CHAOS = """

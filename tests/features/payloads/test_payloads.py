@@ -7,9 +7,9 @@ import pytest
 from accordant.diagnostics import Source, SpecError
 from accordant.frontend import compile_source
 from accordant.modelcheck.explicit.breadth_first import EvaluatedVisit
-from accordant.modelcheck.explicit.sample import instance
 from accordant.pipeline.files.modules import module_of
 
+from benchmarks.sample_instance import instance
 from tests.embedding.shops import cluster_file, node
 from tests.fuzz.cases import compiled
 from tests.fuzz.opinions import Outcome

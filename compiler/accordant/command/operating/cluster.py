@@ -28,6 +28,7 @@ from accordant_runtime.host.process import application_factory
 from accordant_runtime.load import LoadError, load
 from accordant_runtime.membership import ClusterError
 from accordant_runtime.shared import SHARED
+lazy from rich.console import Console
 
 from accordant import library
 from accordant.command.arguments import check_text
@@ -149,8 +150,6 @@ def _print_status(value: Any, *, as_json: bool) -> None:
     if as_json:
         print(json.dumps([{**one, "status": one["process"]} for one in value], indent=2))
     elif sys.stdout.isatty():
-        from rich.console import Console
-
         Console(no_color=not color(sys.stdout)).print(table(statuses))
     else:
         for status in statuses:

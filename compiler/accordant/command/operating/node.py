@@ -8,14 +8,13 @@ from accordant_runtime.host.upgrades.data import Preview
 from accordant_runtime.node_command import run as node
 
 from accordant.errors import UsageError
+lazy from accordant.pipeline.upgrades.stored_state import StoredStateCheck
 
 
 def run(options: argparse.Namespace) -> int:
     """Run a node until it is stopped; return 0, or 1 if it has failed."""
 
     def check(module: Module, nodes: Mapping[NodeId, Preview]) -> str:
-        from accordant.pipeline.upgrades.stored_state import StoredStateCheck
-
         accepted = options.accept_violation or ()
         return StoredStateCheck(module, options.module, options.spec, accepted)(nodes)
 

@@ -12,7 +12,7 @@ from importlib.util import find_spec
 from math import inf
 from pathlib import Path
 from tempfile import mkdtemp
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from accordant_runtime.calls import services
 from accordant_runtime.cluster.errors import ClusterFailure
@@ -22,6 +22,10 @@ from accordant_runtime.host.config import ConfigError
 from accordant_runtime.load import LoadError, load
 from accordant_runtime.membership import ClusterError
 from accordant_runtime.shared import SHARED
+lazy from accordant_runtime.cluster.clients import LoadOptions
+lazy from accordant_runtime.cluster.faults.nemesis import FAULTS
+lazy from accordant_runtime.cluster.view import event_line
+lazy from accordant_runtime.history.operation import Operation
 
 from accordant.command.arguments import check_text
 from accordant.command.console import progress
@@ -44,11 +48,14 @@ from accordant.report import render
 from accordant.report.html.document import Execution, Spec
 from accordant.report.html.file import PageFile, page_file
 from accordant.report.text.torture import torture_lines
-
-if TYPE_CHECKING:
-    from accordant_runtime.history.operation import Operation
-
-    from accordant.testing.torture import Result, TortureOptions
+lazy from accordant.testing.torture import (
+    Result,
+    TortureOptions,
+    judge_history,
+    judge_trace,
+    torture,
+    torture_randomly,
+)
 
 
 def run(options: argparse.Namespace) -> int:
@@ -155,11 +162,6 @@ def _is_random(module: Module, options: argparse.Namespace) -> bool:
 
 
 def _plan(module: Module, options: argparse.Namespace) -> TortureOptions:
-    from accordant_runtime.cluster.clients import LoadOptions
-    from accordant_runtime.cluster.faults.nemesis import FAULTS
-
-    from accordant.testing.torture import TortureOptions
-
     faults: tuple[str, ...] = FAULTS
     if options.faults is not None:
         faults = tuple(name.strip() for name in options.faults.split(","))
@@ -191,10 +193,6 @@ def _plan(module: Module, options: argparse.Namespace) -> TortureOptions:
 def _torture(
     options: argparse.Namespace, plan: TortureOptions, directory: Path, random: bool
 ) -> Result:
-    from accordant_runtime.cluster.view import event_line
-
-    from accordant.testing.torture import judge_history, torture, torture_randomly
-
     async def run() -> tuple[Result, list[Operation]]:
         hooks: dict[str, Any] = {
             "ending": _first_interrupt(),
@@ -246,8 +244,6 @@ def _check_trace(
     end: float,
 ) -> tuple[TraceCheck | None, Execution | None]:
     """Validate the nodes' traces. Return the verdict, and some steps if they are for a page."""
-    from accordant.testing.torture import judge_trace
-
     began = time.monotonic()
     end = min(end, began + (options.check_seconds or inf))
     with progress("steps", enabled=not options.json) as advance:

@@ -24,6 +24,7 @@ from accordant_runtime.load import load
 from accordant_runtime.storage.directory import DirectoryInUse, DirectoryLock
 
 from accordant.options.kinds import sizes_of
+lazy from accordant.pipeline.upgrades.stored_state import StoredStateCheck
 
 
 class Order(msgspec.Struct, frozen=True):
@@ -93,8 +94,6 @@ def _options(asked: Order) -> UpgradeOptions:
     except CodecError as error:
         raise ClusterFailure(str(error)) from None
     if asked.unproved:
-        from accordant.pipeline.upgrades.stored_state import StoredStateCheck
-
         spec = None if asked.spec is None else Path(asked.spec)
         check = StoredStateCheck(module, Path(asked.module), spec, asked.accepted)
     return UpgradeOptions(constants, shared, asked.parameters, answers, asked.unproved, check)

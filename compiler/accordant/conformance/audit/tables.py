@@ -7,7 +7,7 @@ rewrites formulas to match. The column of a `single` role's node is left out.
 
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass
-from typing import Any, TypeAlias, assert_never
+from typing import Any, assert_never
 
 from accordant_runtime.contract import Message, Module, Role
 
@@ -33,7 +33,7 @@ from accordant.model.layout import (
 from accordant.model.system import Model
 from accordant.model.term import BOOL, FALSE, Sort, Symbol
 
-_Store: TypeAlias = Callable[[Row, Any], None]
+type _Store = Callable[[Row, Any], None]
 """Adds the rows of a value, after the given columns of its node and keys."""
 
 

@@ -3,7 +3,7 @@
 import enum
 from collections import defaultdict
 from collections.abc import Callable
-from typing import Any, TypeAlias
+from typing import Any
 
 from accordant_runtime.contract import Module
 from accordant_runtime.types import Types
@@ -16,7 +16,7 @@ from accordant.model.sorts import EnumSort, ListSort, MapSort, OpaqueSort, Order
 from accordant.model.system import Model
 from accordant.model.term import BOOL, INT, Sort
 
-Columns: TypeAlias = Callable[[Any], Row]
+type Columns = Callable[[Any], Row]
 
 
 def parts_of(value: Any) -> Any:

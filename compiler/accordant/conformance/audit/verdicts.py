@@ -27,7 +27,7 @@ initial state, in which the proof has shown it. It is not evaluated.
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial
-from typing import Final, Literal, NamedTuple, TypeAlias
+from typing import Final, Literal, NamedTuple
 
 from accordant.conformance.audit.clauses import Clause, Unevaluable, clauses_of
 from accordant.conformance.audit.constants import Constants
@@ -54,7 +54,7 @@ from accordant.model.term import (
     symbols_of,
 )
 
-Status: TypeAlias = Literal["broken", "unknown", "holds", "reads no row"]
+type Status = Literal["broken", "unknown", "holds", "reads no row"]
 
 _WORST_FIRST: Final[tuple[Status, ...]] = ("broken", "unknown", "holds", "reads no row")
 

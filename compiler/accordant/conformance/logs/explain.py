@@ -2,7 +2,7 @@
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import islice
-from typing import Any, NamedTuple, TypeAlias, assert_never
+from typing import Any, NamedTuple, assert_never
 
 from accordant_runtime.contract import NodeId
 from accordant_runtime.integers import show
@@ -40,7 +40,7 @@ _SHOWN = 8
 _EMPTY = ("0", "false", "none", "{}", "[]")
 """Map entries with these values are left out, unless the line mentions their key."""
 
-_Keys: TypeAlias = Sequence[tuple[FieldLayout, Any]]
+type _Keys = Sequence[tuple[FieldLayout, Any]]
 
 
 class Explanation(NamedTuple):

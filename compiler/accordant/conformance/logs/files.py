@@ -10,7 +10,7 @@ from contextlib import suppress
 from functools import partial
 from itertools import chain, dropwhile, groupby, islice
 from pathlib import Path
-from typing import Any, NamedTuple, TypeAlias
+from typing import Any, NamedTuple
 
 from accordant_common.text_files import TextError
 
@@ -19,7 +19,7 @@ from accordant.conformance.logs.spool import LogError as LogError
 from accordant.conformance.logs.spool import Spool, Store
 from accordant.conformance.logs.unpack import BLOCK, decompressed, docker_record
 
-Mapper: TypeAlias = Callable[..., Any]
+type Mapper = Callable[..., Any]
 """Takes a line, and the log's path if it has a second parameter. Returns None, or events."""
 
 _SAMPLE = 64
@@ -41,7 +41,7 @@ class Source(NamedTuple):
         return f"{self.file}:{self.line}"
 
 
-Record: TypeAlias = tuple[Source, Mapping[str, Any]]
+type Record = tuple[Source, Mapping[str, Any]]
 
 
 def is_native(path: Path) -> bool:

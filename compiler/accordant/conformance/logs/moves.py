@@ -16,7 +16,7 @@ from dataclasses import dataclass, field
 from itertools import chain, islice
 from math import inf
 from operator import itemgetter
-from typing import Any, NamedTuple, TypeAlias
+from typing import Any, NamedTuple
 
 from accordant_runtime.contract import NodeId
 
@@ -146,7 +146,7 @@ class State:
         return min((name for name in names if (node, name) in self.unknown), default=None)
 
 
-Stream: TypeAlias = Iterator[tuple[float, Move | None]]
+type Stream = Iterator[tuple[float, Move | None]]
 """None stands for moves of at least that cost, which are computed when the search gets there."""
 
 

@@ -4,7 +4,7 @@ from collections import Counter, defaultdict
 from collections.abc import Hashable, Iterable, Iterator, Sequence
 from itertools import islice
 from math import log2
-from typing import Any, NamedTuple, TypeAlias
+from typing import Any, NamedTuple
 
 from accordant_runtime.contract import NodeId
 
@@ -24,7 +24,7 @@ class Packet(NamedTuple):
     fields: tuple[Any, ...]
 
 
-Ranked: TypeAlias = Iterator[tuple[float, Packet | None]]
+type Ranked = Iterator[tuple[float, Packet | None]]
 """Messages with their costs. None announces older ones, which take time to look through."""
 
 

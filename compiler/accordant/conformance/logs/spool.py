@@ -7,11 +7,9 @@ import tempfile
 import weakref
 from array import array
 from collections.abc import Iterable, Iterator
-from typing import IO, Any, Final, Generic, TypeVar
+from typing import IO, Any, Final
 
 from accordant_common.errors import AccordantError
-
-T = TypeVar("T")
 
 CHUNK: Final = 128
 """How many items are written and read at a time."""
@@ -95,7 +93,7 @@ class Store:
         return unpickler.load()
 
 
-class Spool(Generic[T]):
+class Spool[T]:
     """A list that only grows. An item may come back as an equal copy, except for the last one."""
 
     def __init__(self, store: Store, items: Iterable[T] = ()) -> None:

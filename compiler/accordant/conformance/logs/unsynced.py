@@ -8,7 +8,7 @@ these steps, what remains is an execution of the model.
 """
 
 from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Mapping, Sequence
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from accordant_runtime.contract import NodeId
 
@@ -24,7 +24,7 @@ from accordant.finite.steps.successors import Machine
 from accordant.finite.structure import Row, Structure
 from accordant.model.term import BOOL, Symbol
 
-Changes: TypeAlias = Mapping[Symbol, Change]
+type Changes = Mapping[Symbol, Change]
 
 
 class Unsynced(NamedTuple):

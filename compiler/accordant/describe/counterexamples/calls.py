@@ -5,7 +5,7 @@ Everything here works on text, so it serves executions of the model and runs of 
 
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass
-from typing import Final, Literal, TypeAlias
+from typing import Final, Literal
 
 from msgspec.structs import replace
 
@@ -14,7 +14,7 @@ from accordant.model.layout import FieldLayout
 from accordant.model.system import Action, CallSite, Model, PublicOperation, Requested, TimedOut
 from accordant.report.text.calls import line_text
 
-Kind: TypeAlias = Literal["runs", "answered", "unknown", "delayed", "lands"]
+type Kind = Literal["runs", "answered", "unknown", "delayed", "lands"]
 
 _KINDS: Final[tuple[Kind, ...]] = ("runs", "answered", "unknown", "delayed", "lands")
 

@@ -7,7 +7,7 @@ Only what is true or has changed is shown. Text and data are made from the same 
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
-from typing import Final, TypeAlias, assert_never, cast
+from typing import Final, assert_never, cast
 
 from msgspec import to_builtins
 
@@ -50,7 +50,7 @@ from accordant.report.text.calls import call_arrow, call_node, call_text
 from accordant.report.text.sequence_diagram import Event, diagram, lasso_marks
 from accordant.verdict import Counterexample, Endless, Reachable, Step, Trace
 
-Data: TypeAlias = "bool | int | str | list[Data] | dict[str, Data] | None"
+type Data = bool | int | str | list[Data] | dict[str, Data] | None
 
 _BY_KEY: Final = ("min", "max")
 """The compiler's names for the element that `first`, `min` or `max` chooses among equal keys."""

@@ -21,7 +21,7 @@ repetition.
 """
 
 from collections.abc import Iterable, Iterator
-from typing import Any, TypeAlias, assert_never, cast
+from typing import Any, assert_never, cast
 
 from accordant.describe.counterexamples.clocks import deadlines, readings
 from accordant.describe.counterexamples.executions import shown_steps
@@ -36,7 +36,7 @@ from accordant.model.system import Model
 from accordant.model.term import BOOL, Sort
 from accordant.verdict import Reachable
 
-Itf: TypeAlias = Any
+type Itf = Any
 """A value, as data for JSON."""
 
 

@@ -4,7 +4,7 @@ from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import islice
-from typing import Literal, TypeAlias
+from typing import Literal
 
 from msgspec.structs import replace
 
@@ -30,9 +30,9 @@ from accordant.modelcheck.replay import take, violations, with_positions
 from accordant.modelcheck.untimed import Retiming, with_arming
 from accordant.verdict import Reachable, Step, Trace
 
-_Node: TypeAlias = tuple[Sort, Value]
-_Link: TypeAlias = tuple[_Node, _Node]
-_Message: TypeAlias = tuple[str, Row]
+type _Node = tuple[Sort, Value]
+type _Link = tuple[_Node, _Node]
+type _Message = tuple[str, Row]
 
 _ONLY_IF = "Declare it only if the real system guarantees it"
 _OUTSIDE = "Links between generated nodes do, but calls to an outside service do not"

@@ -3,7 +3,6 @@
 import re
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from itertools import pairwise
-from typing import TypeAlias
 
 from accordant.describe.counterexamples.calls import CallEvent
 from accordant.describe.counterexamples.clocks import readings
@@ -22,7 +21,7 @@ _OPEN = re.compile(rf"(?:some )?(?:\{{[^{{}}]*\}}|{_TOO_LONG.pattern})")
 _NUMBER = re.compile(r"-?\b\d+")
 _SET = re.compile(r"(?<=\{)[^{}]*(?=\})")
 
-_Effect: TypeAlias = tuple[str, str | None]
+type _Effect = tuple[str, str | None]
 """A place with its new value, or a new record with None."""
 
 

@@ -7,6 +7,8 @@ from accordant.describe.counterexamples.executions import describe_steps
 from accordant.describe.counterexamples.links import does_nothing, never_resent
 from accordant.model.system import Eventuality, Model, Received, Ticked, TimedOut
 from accordant.verdict import Reachable
+lazy from accordant.finite.unbounded import needed_sorts
+lazy from accordant.modelcheck.instances.scope import drawn_sorts
 
 
 def _listed(names: Iterable[str]) -> str:
@@ -18,9 +20,6 @@ def bounds(model: Model, claim: Eventuality) -> Iterator[str]:
     """Yield how the model checker bounds the stable phase of a claim that holds."""
     if not claim.stable:
         return
-    from accordant.finite.unbounded import needed_sorts
-    from accordant.modelcheck.instances.scope import drawn_sorts
-
     fresh = (sort for action in model.actions for sort in needed_sorts(model, action))
     if raised := [sort.name for sort in fresh if sort != model.positions]:
         yield f"sizes bound {_listed(raised)} until it is stable; then steps take the next value"

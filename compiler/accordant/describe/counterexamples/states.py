@@ -8,7 +8,7 @@ outputs of the past. What is as it was initially is not shown.
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from itertools import product
-from typing import Any, TypeAlias, assert_never, cast
+from typing import Any, assert_never, cast
 
 from msgspec.structs import replace
 
@@ -57,7 +57,7 @@ from accordant.model.system import Model
 from accordant.model.term import BOOL, INT, Sort, Symbol
 from accordant.verdict import Step
 
-_Entry: TypeAlias = tuple[str, str, str | None]
+type _Entry = tuple[str, str, str | None]
 """A place, its value, and its default if it lies in a map with integer or list keys."""
 
 

@@ -2,7 +2,7 @@
 
 import re
 from collections.abc import Iterable, Mapping
-from typing import TYPE_CHECKING, Any, cast
+from typing import Any, cast
 
 from msgspec import convert, structs
 
@@ -19,9 +19,7 @@ from accordant.report.text.calls import call_arrow
 from accordant.report.text.sequence_diagram import Event, diagram
 from accordant.report.text.upgrade import STOP, step_text
 from accordant.verdict import Obligation, Reachable
-
-if TYPE_CHECKING:
-    from accordant.upgrade import Composed, Version
+lazy from accordant.upgrade import Composed, Version
 
 
 def labels(count: int) -> list[str]:

@@ -3,13 +3,13 @@
 import re
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
-from typing import Literal, TypeAlias
+from typing import Literal
 
 from accordant.diagnostics import Span
 from accordant.verdict import FactProved, ObligationResult, PropertyResult, Proved, Report
 
-Kind: TypeAlias = Literal["safety", "assertion", "invariant", "fact"]
-Status: TypeAlias = Literal["proved", "refuted", "open", "blocked"]
+type Kind = Literal["safety", "assertion", "invariant", "fact"]
+type Status = Literal["proved", "refuted", "open", "blocked"]
 """`open`: an obligation of the claim itself is not proved. `blocked`: all of these are, but a
 claim that it needs is open, or time ran out before its dependencies were known."""
 

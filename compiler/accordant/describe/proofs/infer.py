@@ -1,7 +1,5 @@
 """The result of `infer` as a document."""
 
-from typing import TYPE_CHECKING
-
 from msgspec.structs import replace
 
 from accordant.describe.common import spec_header
@@ -13,9 +11,8 @@ from accordant.prove.lemmas.declaration import claims, text_of
 from accordant.report.text.infer import notes
 from accordant.report.text.layout import wrapped
 from accordant.verdict import Proved, Report
-
-if TYPE_CHECKING:
-    from accordant.inference.find import Found
+lazy from accordant.describe.counterexamples.executions import counterexample_text
+lazy from accordant.inference.find import Found
 
 _LISTED = 5
 """More names than so many only hide the sentence that they stand in."""
@@ -81,8 +78,6 @@ def _postponed_notes(report: Report) -> tuple[str, ...]:
 def _state(one: Compiled, found: Found) -> str | None:
     if found.open is None:
         return None
-    from accordant.describe.counterexamples.executions import counterexample_text
-
     return (
         f"A step from this state violates {found.broken}:\n"
         f"{counterexample_text(one.model, found.open)}\n"

@@ -10,6 +10,14 @@ from accordant.model.added_steps import Addition
 from accordant.model.system import Action, Eventuality, Model, ProofStep, Ticked
 from accordant.model.term import Apply, Symbol, symbols_of
 from accordant.verdict import Counterexample, LivenessProof, OutlineStep, Refuted
+lazy from accordant.describe.counterexamples.executions import describe_step
+lazy from accordant.describe.counterexamples.states import Painter, stated
+lazy from accordant.finite.evaluate import evaluate
+lazy from accordant.inference.printing.declare import folded
+lazy from accordant.model.fairness import pending_symbol
+lazy from accordant.model.liveness.additions import extended
+lazy from accordant.model.liveness.names import as_written
+lazy from accordant.model.liveness_rule import EVENT, HELD_UP, reduced, step_name
 
 _CLAIMS = {
     "inductive": ("does not hold initially", "is broken by {}"),
@@ -35,10 +43,6 @@ def liveness_proof(model: Model, claim: Eventuality, proof: LivenessProof) -> do
     if proof.failed is None:
         count = len(proof.obligations)
         return doc.LivenessProof(count, proof.reason or None, None, None, [*proof.waits_for])
-    from accordant.model.fairness import pending_symbol
-    from accordant.model.liveness.additions import extended
-    from accordant.model.liveness_rule import EVENT, HELD_UP, step_name
-
     written = claim.proof
     claim, origins = extended(model, claim, proof.additions.steps, proof.additions.lemmas)
     obligation, verdict = proof.failed.obligation, proof.failed.verdict
@@ -100,8 +104,6 @@ def liveness_proof(model: Model, claim: Eventuality, proof: LivenessProof) -> do
 
 def proof_text(model: Model, steps: Sequence[OutlineStep]) -> str:
     """Return some steps as the `proof:` of a claim, with a comment on each that fails."""
-    from accordant.inference.printing.declare import folded
-
     lines = ["    proof:"]
     for step in steps:
         if (action := step.broken_by) is not None:
@@ -150,13 +152,6 @@ def _has_copy(model: Model, step: ProofStep, found: Counterexample) -> bool:
 
 def _lines(model: Model, claim: Eventuality, found: Counterexample) -> Iterator[str]:
     """Yield a counterexample, with the proof's constants, armed timers and pending messages."""
-    from accordant.describe.counterexamples.executions import describe_step
-    from accordant.describe.counterexamples.states import Painter, stated
-    from accordant.finite.evaluate import evaluate
-    from accordant.model.fairness import pending_symbol
-    from accordant.model.liveness.names import as_written
-    from accordant.model.liveness_rule import reduced
-
     problem, state = reduced(model, claim), found.before
     painter = Painter(problem, state)
     name, picture = painter.naming, painter.picture(state)

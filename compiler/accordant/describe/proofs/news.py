@@ -3,6 +3,7 @@
 from collections.abc import Callable
 
 from accordant.prove.observer import Exhausted, News, StillOpen
+lazy from accordant.describe.proofs.next_line import early_note
 
 
 def in_words(warn: Callable[[str], None]) -> Callable[[News], None]:
@@ -18,7 +19,5 @@ def _note(news: News) -> str:
                 f"the search for a bug goes on, for up to {seconds:.0f} s; `--search` shortens it."
             )
         case StillOpen(model, obligation, part):
-            from accordant.describe.proofs.next_line import early_note
-
             return early_note(model, obligation, part)
     return news

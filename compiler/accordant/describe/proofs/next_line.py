@@ -16,6 +16,9 @@ from accordant.model.term import Implies, Quantified, Symbol, Term, Var, conjunc
 from accordant.prove.splitting import conjuncts_of
 from accordant.report.text.instances import a_few
 from accordant.verdict import Obligation, ObligationResult, OpenPart, Refuted
+lazy from accordant.inference.printing.formulas import FormulaPrinter
+lazy from accordant.inference.printing.values import Inexpressible
+lazy from accordant.inference.printing.variables import name_variables
 
 _OWN_WORDS: Final = re.compile(r"\b(?:[a-z]|iff)\b")
 """The words that the printer uses for columns without a name."""
@@ -104,10 +107,6 @@ def _place(action: Action, branches: Sequence[Branch]) -> str:
 
 def _conclusion(model: Model, formula: Term) -> str:
     """Return what a formula concludes, with the spec's names; empty if it cannot be stated."""
-    from accordant.inference.printing.formulas import FormulaPrinter
-    from accordant.inference.printing.values import Inexpressible
-    from accordant.inference.printing.variables import name_variables
-
     variables, formula = _opened(formula)
     printer = FormulaPrinter(model)
     taken = {*printer.reserved, "self"}

@@ -59,6 +59,23 @@ from accordant.verdict import (
     has_cause,
     report_so_far,
 )
+lazy from accordant.describe.counterexamples.executions import (
+    counterexample_data,
+    shown_before,
+    step_numbers,
+    trace_data,
+)
+lazy from accordant.describe.counterexamples.histories import abandoned_update, history
+lazy from accordant.describe.counterexamples.links import exclusions, lost
+lazy from accordant.describe.counterexamples.outcomes import needed
+lazy from accordant.describe.counterexamples.relevant import relevant, witness
+lazy from accordant.describe.counterexamples.stalls import bounds, why_stalled
+lazy from accordant.describe.counterexamples.stuck_rows import stuck_rows
+lazy from accordant.describe.proofs.liveness_advice import unshown_progress
+lazy from accordant.describe.proofs.profile import profile_of
+lazy from accordant.modelcheck.alternatives import kind
+lazy from accordant.prove.encoding.fragment import alternation_cycles
+lazy from accordant.prove.hypotheses.used_assumptions import work_of
 
 _SETTLES = "that settles for less: a pass in this small instance says nothing about larger ones"
 _ONLY_REFUTES = "only if you doubt the claim: that looks longer for a counterexample"
@@ -77,8 +94,6 @@ def verification(
     assumed = [*of_model(model), *of_start(model)]
     profile = None
     if report.profile is not None:
-        from accordant.describe.proofs.profile import profile_of
-
         profile = profile_of(report, report.profile)
     return doc.Verification(
         **common.header(path, model.name, report.status, warnings),
@@ -158,17 +173,12 @@ def execution(model: Model, found: object) -> Execution | None:
 
 
 def _execution(model: Model, found: Reachable) -> Execution:
-    # A proof needs none of this.
-    from accordant.describe.counterexamples.executions import trace_data
-
     return convert(trace_data(model, found.trace, found), Execution)
 
 
 def _witness(model: Model, found: object) -> Witness | None:
     if not isinstance(found, Reachable):
         return None
-    from accordant.describe.counterexamples.relevant import witness
-
     return witness(model, found)
 
 
@@ -176,9 +186,6 @@ def excluded_by(model: Model, found: object) -> list[Exclusion]:
     """Return the declarations that would exclude the execution of a verdict."""
     if not isinstance(found, Reachable):
         return []
-    from accordant.describe.counterexamples.executions import step_numbers
-    from accordant.describe.counterexamples.links import exclusions
-
     faults = exclusions(model, found)
     numbers = step_numbers(model, found) if faults else {}
     texts = (re.sub(r"(?<=step )\d+", lambda n: str(numbers[int(n[0])]), str(f)) for f in faults)
@@ -189,9 +196,6 @@ def excluded_by(model: Model, found: object) -> list[Exclusion]:
 
 def cycles(model: Model, only: Container[Key] | None = None) -> Iterator[str]:
     """Yield what takes some obligations out of the decidable fragment, as the lines of a list."""
-    from accordant.prove.encoding.fragment import alternation_cycles
-    from accordant.prove.hypotheses.used_assumptions import work_of
-
     facts = [Axiom(f.name, f.formula, "fact", f.span) for f in model.facts if f.formula is not None]
     work = work_of(model, facts)
     goals = tuple(goal for goal in work.goals if only is None or goal.obligation.key in only)
@@ -326,8 +330,6 @@ def provisional_step(model: Model, result: ObligationResult) -> doc.ProvisionalS
 
 
 def _relevant(model: Model, result: ObligationResult, text: str) -> doc.Relevant:
-    from accordant.describe.counterexamples.relevant import relevant
-
     assert isinstance(result.verdict, Refuted)
     found = relevant(model, result.obligation, result.verdict.counterexample, text)
     return convert(found, doc.Relevant, from_attributes=True)
@@ -397,14 +399,10 @@ def _property(model: Model, result: PropertyResult) -> doc.Property:
 
 
 def _needs(model: Model, found: Reachable) -> Iterator[str]:
-    from accordant.describe.counterexamples.outcomes import needed
-
     return needed(model, found)
 
 
 def _alternative(model: Model, first: Reachable, other: Reachable) -> doc.Alternative:
-    from accordant.modelcheck.alternatives import kind
-
     names = {action.name: title(model, action) or action.name for action in model.actions}
     without = ", ".join(names[name] for name in sorted(kind(first) - kind(other)))
     instead = ", ".join(names[name] for name in sorted(kind(other) - kind(first)))
@@ -417,9 +415,6 @@ def _alternative(model: Model, first: Reachable, other: Reachable) -> doc.Altern
 
 
 def _linearizable(model: Model, path: str, result: LinearizabilityResult) -> doc.Linearizability:
-    from accordant.describe.counterexamples.executions import step_numbers
-    from accordant.describe.counterexamples.histories import abandoned_update, history
-
     claim, verdict, marks = result.claim, result.verdict, result.marks
     checked = _checked(model, path, claim, result)
     used = _assumptions(model, () if marks is None else marks.rests_on)
@@ -498,8 +493,6 @@ def _checked(
         proof = doc.LivenessProof(0, "the time limit was reached", None, None, is_late=True)
     outline = unshown = None
     if isinstance(result, EventualityResult) and result.status == "unknown" and result.outline:
-        from accordant.describe.proofs.liveness_advice import unshown_progress
-
         outline = proof_text(model, result.outline)
         unshown = unshown_progress(model, path, result)
     return doc.ModelChecked(
@@ -535,8 +528,6 @@ def _assumes(model: Model, result: Result) -> Iterator[str]:
     if isinstance(result, EventualityResult) and result.status in ("holds", "proved"):
         yield from of_claim(model, result.eventuality, proved=result.status == "proved")
     if isinstance(result, EventualityResult) and result.status == "holds":
-        from accordant.describe.counterexamples.stalls import bounds
-
         yield from bounds(model, result.eventuality)
     if not isinstance(result, PossibilityResult) or result.status != "holds":
         return
@@ -551,11 +542,6 @@ def _assumes(model: Model, result: Result) -> Iterator[str]:
 
 def lasso_of(model: Model, found: Reachable, endless: Endless) -> doc.Lasso:
     """Return how an execution continues forever."""
-    from accordant.describe.counterexamples.executions import shown_before, step_numbers
-    from accordant.describe.counterexamples.links import lost
-    from accordant.describe.counterexamples.stalls import why_stalled
-    from accordant.describe.counterexamples.stuck_rows import stuck_rows
-
     stuck = stuck_rows(model, found, endless)
     numbers = step_numbers(model, found)
     cuts = endless.since, endless.again, len(found.trace.steps)
@@ -655,8 +641,6 @@ def _obligation(model: Model, result: ObligationResult, named: str | None) -> do
         case Proved(by=by):
             return doc.Obligation(*goal, "proved", by, title=named)
         case Refuted(counterexample=found):
-            from accordant.describe.counterexamples.executions import counterexample_data
-
             shown = convert(counterexample_data(model, found), doc.Counterexample)
             return doc.Obligation(*goal, "refuted", counterexample=shown, title=named)
         case Unknown(reason=reason):

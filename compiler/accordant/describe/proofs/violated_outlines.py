@@ -15,6 +15,8 @@ from accordant.finite.evaluate import evaluate
 from accordant.model.system import Model
 from accordant.model.term import Term
 from accordant.verdict import Counterexample, Report
+lazy from accordant.inference.derived.flow import Flow
+lazy from accordant.inference.derived.lasting import lasting_outlines
 
 _WORK = 10.0
 """The most work for restating the outlines of a model."""
@@ -42,7 +44,4 @@ def false_afterwards(report: Report, found: Counterexample) -> Iterator[Span]:
 
 @lru_cache(maxsize=1)
 def _lasting(model: Model) -> tuple[tuple[Term, ...], ...]:
-    from accordant.inference.derived.flow import Flow
-    from accordant.inference.derived.lasting import lasting_outlines
-
     return lasting_outlines(Flow(model, allowance(_WORK)))

@@ -1,7 +1,6 @@
 """The advice about spellings in a spec. For each piece, a test follows it to a proof."""
 
 from collections.abc import Callable, Collection, Iterable, Sequence
-from typing import TypeAlias
 
 from accordant.describe.spellings import blind_spots, coefficients, numbers, offsets, pairs
 from accordant.describe.spellings.spelling import Spelling
@@ -9,7 +8,7 @@ from accordant.diagnostics import Span
 from accordant.typecheck.tree import checked, walk
 from accordant.typecheck.tree.checked import Protocol
 
-_Finder: TypeAlias = Callable[[Protocol], Iterable[Spelling]]
+type _Finder = Callable[[Protocol], Iterable[Spelling]]
 
 _OBSTACLES: tuple[_Finder, ...] = (
     pairs.paired_ballots,

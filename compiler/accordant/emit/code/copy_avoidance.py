@@ -8,7 +8,7 @@ Expressions have no effects, so each rewrite is exact. Those with a question are
 their position decides when it is asked.
 """
 
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from msgspec.structs import replace
 
@@ -17,13 +17,11 @@ from accordant.typecheck.tree import checked
 from accordant.typecheck.tree.types import SetType
 from accordant.typecheck.tree.walk import all_statements, lookups, rewritten
 
-_T = TypeVar("_T")
-
 _LARGEST: Final = 20
 """Nodes of an expression that is inlined; bounds the growth from a chain of `let`s."""
 
 
-def without_copies(node: _T) -> _T:
+def without_copies[T](node: T) -> T:
     """Return statements or an expression with all three rewrites applied."""
     return rewritten(rewritten(node, _inline_lets), _in_place)
 

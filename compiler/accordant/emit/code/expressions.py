@@ -8,7 +8,7 @@ embeds it knows whether parentheses are due.
 import re
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Any, Literal, TypeAlias, assert_never
+from typing import Any, Literal, assert_never
 
 from accordant.emit.code.traits import is_constant, is_simple, is_total, needs_cluster, needs_now
 from accordant.emit.data import types
@@ -51,8 +51,8 @@ class Code:
         return self.above(Strength.UNARY)
 
 
-Generator: TypeAlias = checked.Sum | checked.SetOf | checked.ListOf | checked.MapOf
-_Operator: TypeAlias = Literal["=", "!=", "<", "<=", ">", ">="]
+type Generator = checked.Sum | checked.SetOf | checked.ListOf | checked.MapOf
+type _Operator = Literal["=", "!=", "<", "<=", ">", ">="]
 
 _MIRRORED: Mapping[_Operator, _Operator] = {
     "=": "=",

@@ -10,7 +10,6 @@ As with a sum, no place keeps an index for this, but a table of the application 
 from collections.abc import Callable, Iterator, Sequence, Set
 from contextlib import suppress
 from functools import partial
-from typing import TypeAlias
 
 from msgspec.structs import replace
 
@@ -26,8 +25,8 @@ from accordant.typecheck.tree import checked, terms, walk
 from accordant.typecheck.tree.checked import Expression
 from accordant.typecheck.tree.types import EnumType, element_type
 
-_Conjunction: TypeAlias = tuple[Expression, ...]
-_Place: TypeAlias = Callable[[Expression], Node]
+type _Conjunction = tuple[Expression, ...]
+type _Place = Callable[[Expression], Node]
 
 
 def group_searches(node: Node) -> Iterator[Search]:

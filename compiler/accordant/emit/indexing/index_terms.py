@@ -7,7 +7,7 @@ the element, so that it has one value during a search.
 
 from collections.abc import Iterable, Iterator, Mapping
 from itertools import product
-from typing import Any, Final, Literal, NamedTuple, TypeAlias
+from typing import Any, Final, Literal, NamedTuple
 
 from msgspec.structs import replace
 
@@ -16,7 +16,7 @@ from accordant.typecheck.tree import checked, terms, walk
 from accordant.typecheck.tree.checked import Expression
 from accordant.typecheck.tree.types import IntType, MapType, OptionType, SetType, TupleType
 
-Operator: TypeAlias = Literal["=", "!=", "<", "<=", ">", ">="]
+type Operator = Literal["=", "!=", "<", "<=", ">", ">="]
 
 MOST_ALTERNATIVES: Final = 8
 

@@ -25,7 +25,7 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 from hashlib import sha256
 from itertools import count
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 
 from msgspec import structs
 
@@ -45,8 +45,6 @@ from accordant.typecheck.tree import checked, terms
 from accordant.typecheck.tree.checked import Expression
 from accordant.typecheck.tree.types import MapType, SetType, TupleType
 from accordant.typecheck.tree.walk import rewritten
-
-_N = TypeVar("_N", bound=Node)
 
 
 @dataclass(slots=True)
@@ -114,15 +112,15 @@ class Indexes:
 
         return rewritten(statements, rule)
 
-    def narrowed(self, writer: Expressions, node: _N) -> _N:
+    def narrowed[N: Node](self, writer: Expressions, node: N) -> N:
         """Return code that asks an index, if there is one, for the set that it searches."""
         search = None
         with suppress(NoIndex):
             search = search_of(node)
         if search is not None:
-            return cast(_N, self._asking(writer, search))
+            return cast(N, self._asking(writer, search))
         while search := next(group_searches(node), None):
-            node = cast(_N, self._asking(writer, search))
+            node = cast(N, self._asking(writer, search))
         return node
 
     def _asking(self, writer: Expressions, search: Search) -> Node:

@@ -5,7 +5,7 @@ does with the code, and no verdict depends on them.
 """
 
 from collections.abc import Iterator, Sequence
-from typing import Any, NamedTuple, Protocol, TypeVar
+from typing import Any, NamedTuple, Protocol
 
 from msgspec.structs import replace
 
@@ -28,8 +28,6 @@ from accordant.emit.scopes import Buffer, Names, build_names
 from accordant.typecheck.tree import checked
 from accordant.typecheck.tree.types import ListType, MapType, SetType
 from accordant.typecheck.tree.walk import inner_blocks, lookups, parts, rewritten, substituted
-
-_T = TypeVar("_T")
 
 _COLLECTIONS = SetType | MapType | ListType
 
@@ -138,7 +136,7 @@ def has_search(names: Buffers, code: Sequence[Node]) -> bool:
     return any(isinstance(read, Search) for read in _reads(names, *code))
 
 
-def service_code(names: Buffers, node: _T) -> _T:
+def service_code[T](names: Buffers, node: T) -> T:
     """Return code without copies, in which a `let` of a set is inlined if that avoids a scan."""
 
     def inline(block: Any) -> Any:
@@ -171,7 +169,7 @@ def _inlined(names: Buffers, let: object, rest: Statements) -> Statements | None
     return inlined if scanned(*inlined) < scanned(let, *rest) else None
 
 
-def _with_lists_at_their_uses(names: Buffers, code: _T) -> _T:
+def _with_lists_at_their_uses[T](names: Buffers, code: T) -> T:
     """Return code in which a stored list replaces each name for it, since naming it reads nothing.
 
     The result is only for finding scans: the list may have changed before a use.

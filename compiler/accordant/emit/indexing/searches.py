@@ -14,7 +14,7 @@ groups.py plans such queries for all other code that goes over some rows.
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
-from typing import Literal, NamedTuple, TypeAlias
+from typing import Literal, NamedTuple
 
 from msgspec.structs import replace
 
@@ -34,9 +34,9 @@ from accordant.typecheck.tree import checked, terms, walk
 from accordant.typecheck.tree.checked import Expression
 from accordant.typecheck.tree.types import IntType, MapType, SetType, Type
 
-Node: TypeAlias = checked.Expression | checked.Statement
-Kind: TypeAlias = Literal["any", "pick", "first", "size", "sum", "rows"]
-Order: TypeAlias = Literal["ascending", "descending", "equality"]
+type Node = checked.Expression | checked.Statement
+type Kind = Literal["any", "pick", "first", "size", "sum", "rows"]
+type Order = Literal["ascending", "descending", "equality"]
 """How an index sorts its keys. With `equality`, only equal keys are next to each other."""
 
 

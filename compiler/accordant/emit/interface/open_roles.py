@@ -21,7 +21,6 @@ over the role. Properties, facts and ghost code do not matter: they speak of the
 
 from collections.abc import Iterable, Iterator, Sequence
 from pathlib import PurePath
-from typing import TypeAlias
 
 from accordant.diagnostics import Span
 from accordant.emit.code.effects import durability
@@ -39,7 +38,7 @@ from accordant.typecheck.tree.types import (
 )
 from accordant.typecheck.tree.walk import all_statements, everything, own_expressions
 
-_Use: TypeAlias = tuple[RoleType, Span, str]
+type _Use = tuple[RoleType, Span, str]
 
 
 def fixed_roles(protocol: checked.Protocol, names: Names) -> dict[str, str]:

@@ -6,14 +6,14 @@ the module's own. So each set is defined inside a function, which returns its na
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Literal, TypeAlias
+from typing import Literal
 
 from accordant.emit.identity import spec_hash
 from accordant.emit.python.text import dict_text, docstring, literal
 from accordant.syntax import digest
 from accordant.typecheck.tree import checked
 
-Direction: TypeAlias = Literal["upgrade", "rollback"]
+type Direction = Literal["upgrade", "rollback"]
 
 
 @dataclass(frozen=True, slots=True)

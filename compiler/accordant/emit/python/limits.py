@@ -3,29 +3,27 @@
 import re
 from collections.abc import Callable
 from functools import wraps
-from typing import Concatenate, Final, ParamSpec, cast
+from typing import Concatenate, Final, cast
 
 from accordant.diagnostics.too_deep import too_deep
 from accordant.typecheck.tree import checked
-
-_P = ParamSpec("_P")
 
 _DEEP_LINE: Final = "\n" + " " * 4 * 20
 """Python allows 20 nested loops and 100 levels of indentation. Most modules have no such line."""
 
 _INLINED: Final = re.compile(r"\b(?:all|any|tuple|list|set)\(")
-"""Newer Pythons compile a generator in such a call twice, so nested ones take exponential time."""
+"""Python compiles a generator in such a call twice, so nested ones take exponential time."""
 
 _MESSAGE: Final = "the generated code would be nested more deeply than Python allows"
 
 
-def within_limits(
-    emit: Callable[Concatenate[checked.Protocol, _P], str],
-) -> Callable[Concatenate[checked.Protocol, _P], str]:
+def within_limits[**P](
+    emit: Callable[Concatenate[checked.Protocol, P], str],
+) -> Callable[Concatenate[checked.Protocol, P], str]:
     """Make a function that writes a module raise `SpecError` if Python could not load that."""
 
     @wraps(emit)
-    def limited(protocol: checked.Protocol, *arguments: _P.args, **options: _P.kwargs) -> str:
+    def limited(protocol: checked.Protocol, *arguments: P.args, **options: P.kwargs) -> str:
         try:
             text = emit(protocol, *arguments, **options)
             if _DEEP_LINE in text:
@@ -38,4 +36,4 @@ def within_limits(
             raise too_deep(protocol, _MESSAGE) from None
         return text
 
-    return cast(Callable[Concatenate[checked.Protocol, _P], str], limited)
+    return cast(Callable[Concatenate[checked.Protocol, P], str], limited)

@@ -7,7 +7,6 @@ points-to analysis. Inference joins more classes, by overriding `_flow` and `_co
 """
 
 from collections.abc import Collection, Hashable, Iterable, Iterator
-from typing import TypeAlias
 
 from accordant.finite.fast.bounds import contributes
 from accordant.model.clocks import is_clock
@@ -34,10 +33,10 @@ from accordant.model.term import (
     subterms,
 )
 
-Slot: TypeAlias = tuple[Hashable, Hashable]
+type Slot = tuple[Hashable, Hashable]
 """A symbol and a column, where the result is the last; a place and a variable; a sort and None."""
 
-Place: TypeAlias = str
+type Place = str
 """The scope of a variable: the name of an action, property, initial value or assumption."""
 
 

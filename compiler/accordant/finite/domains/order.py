@@ -6,10 +6,10 @@ and can be used wherever a structure has the rows of a relation.
 
 from collections.abc import Iterable, Iterator, Set
 from itertools import repeat
-from typing import Any, TypeAlias
+from typing import Any
 
-Element: TypeAlias = Any
-Pair: TypeAlias = tuple[Element, ...]
+type Element = Any
+type Pair = tuple[Element, ...]
 
 _KEPT = 5000
 """The index of an order with at most this many pairs caches its lookups."""

@@ -14,7 +14,7 @@ arrive. The caller drops the ticks that go beyond a bound.
 
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
-from typing import TypeAlias, cast
+from typing import cast
 
 from accordant.finite.domains.collections import computed_sorts
 from accordant.finite.domains.integers import integer_range
@@ -47,10 +47,10 @@ from accordant.model.term import (
     symbols_of,
 )
 
-Node: TypeAlias = tuple[Symbol, Value]
+type Node = tuple[Symbol, Value]
 """A node, with the symbol of its clock."""
 
-_Sets: TypeAlias = Mapping[Sort, Mapping[frozenset[Value], Value]]
+type _Sets = Mapping[Sort, Mapping[frozenset[Value], Value]]
 
 _FORMS = 16
 """The most linear forms into which conditionals split one side of a comparison."""

@@ -7,7 +7,7 @@ very far apart.
 
 from collections.abc import Container, Iterable, Iterator, Sequence, Set
 from dataclasses import dataclass
-from typing import Final, TypeAlias
+from typing import Final
 
 from accordant.model.formulas.operations import is_empty
 from accordant.model.formulas.substitute import substitute
@@ -49,7 +49,7 @@ from accordant.model.term import (
 _CROSSED: Final = 4
 """The most disjunctions of bounds whose cases are multiplied out."""
 
-_Cases: TypeAlias = tuple[Term, ...]
+type _Cases = tuple[Term, ...]
 
 
 @dataclass(frozen=True, slots=True)

@@ -2,7 +2,6 @@
 
 from collections.abc import Iterable, Iterator, Sequence, Set
 from dataclasses import dataclass
-from typing import TypeAlias, Union
 
 from accordant.finite.domains.integers import sources
 from accordant.finite.fast.bounds import Span, interval, prefixed, spans
@@ -84,9 +83,9 @@ class Distinct:
     has_other: bool
 
 
-Source: TypeAlias = Union[
-    Carrier, Blank, Other, One, Keys, Column, Prefixes, Span, Loops, Several, Distinct
-]
+type Source = (
+    Carrier | Blank | Other | One | Keys | Column | Prefixes | Span | Loops | Several | Distinct
+)
 
 
 class Candidates:

@@ -9,7 +9,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from collections.abc import Set as AbstractSet
 from dataclasses import dataclass
 from math import prod
-from typing import TypeAlias, Union, assert_never
+from typing import assert_never
 
 from accordant.finite.domains.integers import is_keyed
 from accordant.finite.fast.bounds import interval, prefixed
@@ -143,7 +143,7 @@ class Split:
     disjuncts: tuple[Term, ...]
 
 
-Binder: TypeAlias = Union[Assign, Rows, Others, Members, Elements, Split]
+type Binder = Assign | Rows | Others | Members | Elements | Split
 
 
 def open_conjuncts(

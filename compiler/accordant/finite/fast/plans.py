@@ -8,7 +8,7 @@ counterexample, in the order that `joins` chooses. `compiled` prints a plan as P
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import TypeAlias, assert_never
+from typing import assert_never
 
 from accordant.finite.fast.bounds import contributes
 from accordant.finite.fast.candidates import Candidates, Carrier, Source
@@ -34,7 +34,7 @@ _MAX_SPLITS = 4
 _MAX_WIDE_SPLITS = 24
 """The same where the alternative is to try all values of a row, which can be millions."""
 
-Pattern: TypeAlias = Sequence[str | None]
+type Pattern = Sequence[str | None]
 """For each column of a row, the name that gets its value, if any."""
 
 

@@ -7,14 +7,14 @@ indexes, so an index is never stale.
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from functools import cache
 from operator import itemgetter
-from typing import Any, TypeAlias
+from typing import Any
 
 from accordant.finite.structure import Row, Value
 
-Bucket: TypeAlias = Collection[Row]
+type Bucket = Collection[Row]
 """The distinct rows with one key: a list, or the keys of a dict if there are many."""
 
-Table: TypeAlias = dict[Value, Bucket]
+type Table = dict[Value, Bucket]
 """The rows by their key: the value of one column, or the tuple of several. No bucket is empty."""
 
 _MAX_LIST = 16

@@ -2,7 +2,6 @@
 
 from collections.abc import Callable, Hashable, Iterator, Mapping
 from dataclasses import dataclass
-from typing import TypeAlias
 
 from msgspec.structs import replace
 
@@ -14,7 +13,7 @@ from accordant.model.sorts import SetSort
 from accordant.model.system import Action, Linearizability, Model, Requested
 from accordant.model.term import BOOL, Var
 
-Signal: TypeAlias = tuple[str, Row]
+type Signal = tuple[str, Row]
 """A request or output: its name, and its fields as `Occurrences` yields them."""
 
 

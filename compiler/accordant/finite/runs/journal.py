@@ -1,13 +1,13 @@
 """The changes of a `LiveState` since they were last read, for incremental evaluation."""
 
 from collections.abc import Collection, Iterable, Mapping
-from typing import Literal, TypeAlias
+from typing import Literal
 
 from accordant.finite.domains.integers import OTHER, lookup
 from accordant.finite.structure import Row, Structure, Value
 from accordant.model.term import Sort, Symbol
 
-Event: TypeAlias = tuple[Literal["gained", "lost", "put", "new"], Symbol | Sort]
+type Event = tuple[Literal["gained", "lost", "put", "new"], Symbol | Sort]
 """A kind of change. Its rows are those of a relation, a function's arguments followed by its old
 and its new value, or one new element of a sort."""
 

@@ -12,7 +12,6 @@ that is done wherever the exact one would need the whole earlier state.
 
 from collections.abc import Iterator, Sequence, Set
 from dataclasses import dataclass
-from typing import TypeAlias
 
 from accordant.finite.fast.normal_form import Normalizer
 from accordant.finite.runs.journal import Event
@@ -44,7 +43,7 @@ from accordant.model.term import (
     subterms,
 )
 
-_Key: TypeAlias = tuple[Event, tuple[Term | None, ...]]
+type _Key = tuple[Event, tuple[Term | None, ...]]
 """An event, and the terms that the columns of its row must equal; None for any value."""
 
 

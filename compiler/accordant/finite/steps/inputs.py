@@ -5,7 +5,7 @@ much for such inputs, so they are taken one value at a time, or drawn at random.
 """
 
 from collections.abc import Collection, Iterator, Mapping, Sequence, Set
-from typing import Final, NamedTuple, TypeAlias
+from typing import Final, NamedTuple
 
 from accordant.finite.domains.collections import ShapeRows, collection_sorts
 from accordant.finite.domains.integers import inputs
@@ -16,7 +16,7 @@ from accordant.model.layout import Flat, Leaf, Product, Variant
 from accordant.model.system import Action, Forged, Model, Requested
 from accordant.model.term import BOOL, INT, Term, Var, free_variables
 
-Values: TypeAlias = Sequence[tuple[tuple[Var, ...], ShapeRows]]
+type Values = Sequence[tuple[tuple[Var, ...], ShapeRows]]
 """The parameters for the columns of some inputs, each with the values that they can have."""
 
 _COMBINATIONS: Final = 5_000

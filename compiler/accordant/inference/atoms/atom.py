@@ -2,7 +2,7 @@
 
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from itertools import product
-from typing import Final, Literal, TypeAlias
+from typing import Final, Literal
 
 from msgspec import Struct
 
@@ -28,7 +28,7 @@ from accordant.model.term import (
     subterms,
 )
 
-Kind: TypeAlias = Literal[
+type Kind = Literal[
     "equal", "order", "tie", "member", "rigid", "atom", "value", "below", "above", "whole",
     "conclusion", "task",
 ]  # fmt: skip

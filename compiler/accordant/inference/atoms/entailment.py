@@ -5,12 +5,11 @@
 
 from collections.abc import Iterator, Mapping
 from functools import lru_cache
-from typing import TypeAlias
 
 from accordant.model.formulas.forms import numbered, rename
 from accordant.model.term import Apply, Implies, Or, Quantified, Term, Var
 
-_Bindings: TypeAlias = Mapping[Var, Term | None]
+type _Bindings = Mapping[Var, Term | None]
 """The terms for the bound variables of the weaker formula; None while unbound."""
 
 

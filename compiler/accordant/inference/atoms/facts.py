@@ -8,13 +8,13 @@ from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from itertools import product
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from accordant.inference.atoms.atom import Atom, byzantine_nodes
 from accordant.model.system import Model
 from accordant.model.term import Apply, Not, Sort
 
-Element: TypeAlias = "tuple[Sort, int]"
+type Element = tuple[Sort, int]
 
 
 class Fact(NamedTuple):

@@ -6,7 +6,6 @@ with wildcards there is a disjunction over several relations, and saves as many 
 
 from collections.abc import Collection, Iterator, Sequence
 from itertools import chain, combinations, islice, product
-from typing import TypeAlias
 
 from msgspec import structs
 
@@ -29,7 +28,7 @@ _OUTPUT_COST = 2
 _ROWS = 32
 """The most combinations of enum members for one atom."""
 
-_Kept: TypeAlias = tuple[tuple[Var, ...], ...]
+type _Kept = tuple[tuple[Var, ...], ...]
 
 
 def of_records(model: Model) -> Iterator[Atom]:

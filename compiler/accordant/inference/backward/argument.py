@@ -2,7 +2,7 @@
 
 from collections.abc import Collection, Iterable
 from enum import Enum, auto
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from accordant.inference.backward.cubes import Cube
 from accordant.inference.backward.formulas import Preimages
@@ -11,7 +11,7 @@ from accordant.model.system import Action, Assertion, Model, Property
 from accordant.model.term import Implies, Quantified, Symbol, Term, conjuncts, subterms, symbols_of
 from accordant.prove.lemmas.fixpoint import reached
 
-Claim: TypeAlias = Property | Assertion | Cube
+type Claim = Property | Assertion | Cube
 
 
 class InOneState(Enum):

@@ -7,7 +7,7 @@ MaxSAT solver proposes some, and each sample that satisfies them shows a larger 
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from functools import cache, partial
 from itertools import count
-from typing import Any, TypeAlias, assert_never
+from typing import Any, assert_never
 
 from pysat.examples.rc2 import RC2
 from pysat.formula import WCNF
@@ -59,7 +59,7 @@ from accordant.model.term import (
 )
 from accordant.prove.solvers.ematching import present
 
-State: TypeAlias = tuple[Any, ...]
+type State = tuple[Any, ...]
 """A structure, then a table for each symbol, then the keys of each option that have a content."""
 
 _INFIX: Mapping[type, str] = {And: "and", Or: "or", Equal: "==", Iff: "==", AtMost: "<="}

@@ -9,7 +9,6 @@ from collections import defaultdict
 from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import chain, combinations, islice, starmap
-from typing import Generic, TypeVar
 
 from accordant.deadline import Deadline, spend
 from accordant.inference.atoms.atom import canonicalize
@@ -54,8 +53,6 @@ from accordant.model.term import (
     symbols_of,
 )
 from accordant.prove.solvers.ematching import EMatching, presence, present
-
-_Claim = TypeVar("_Claim", bound=Hashable)
 
 _ROUNDS = 20
 """The most implicants of one query that lead to further instances."""
@@ -164,20 +161,20 @@ def _implicant(formulas: Iterable[Term], holds: Callable[[Term], bool]) -> Itera
             yield formula
 
 
-class Solver(Generic[_Claim]):
+class Solver[Claim: Hashable]:
     """Decides pre-images relative to claims that come and go. A `lean` one implies no literals."""
 
     def __init__(self, model: Model, preimages: Preimages, deadline: Deadline, lean: bool) -> None:
         self._model, self._preimages, self._deadline = model, preimages, deadline
         self._solver, self._is_lean = EMatching(model, relevancy=lean), lean
-        self._claims: dict[_Claim, tuple[Term, list[_Denial]]] = {}
+        self._claims: dict[Claim, tuple[Term, list[_Denial]]] = {}
         axioms = [a.formula for a in model.axioms if a.origin not in ("order", "single", "option")]
         always = [invariant.formula for invariant in padding_invariants(model)]
         always += (formula for _, formula in model.clocks.invariants()) if model.clocks else ()
         denials = (d for one in (*axioms, *always) for d in self._denials(one, TRUE))
         self._facts = [denial for denial in denials if denial.has_witness]
 
-    def assume(self, claim: _Claim, formula: Term) -> None:
+    def assume(self, claim: Claim, formula: Term) -> None:
         """Make a closed formula available as a hypothesis."""
         switch = Var(f"claim {len(self._claims)}", BOOL)
         if claim not in self._claims:
@@ -192,7 +189,7 @@ class Solver(Generic[_Claim]):
             if not has_witness:
                 self._solver.deny(switch, body, filter(elements, conjuncts(body)))
 
-    def check(self, goal: Term, given: Sequence[_Claim]) -> list[_Claim] | Cti | None:
+    def check(self, goal: Term, given: Sequence[Claim]) -> list[Claim] | Cti | None:
         """Return the claims that refute a goal in normal form, or a CTI. Raises `OutOfTime`."""
         query, switches = _Query(goal), [self._claims[claim][0] for claim in given]
         denials = [*self._facts, *(one for claim in given for one in self._claims[claim][1])]

@@ -5,7 +5,7 @@ In an ordered type a gap of one or more means `<`. Only a counter's successor gi
 
 from collections.abc import Iterable, Iterator
 from functools import lru_cache
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from accordant.model.formulas.operations import length
 from accordant.model.system import Model
@@ -26,7 +26,7 @@ from accordant.model.term import (
     negation,
 )
 
-Gaps: TypeAlias = dict[tuple[Term, Term], int]
+type Gaps = dict[tuple[Term, Term], int]
 """The greatest known gap between a lower and a higher term."""
 
 

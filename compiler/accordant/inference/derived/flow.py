@@ -8,7 +8,6 @@ import pickle
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence, Set
 from functools import reduce
-from typing import TypeAlias
 
 from accordant.cache import Cache, key_of
 from accordant.deadline import Deadline
@@ -50,7 +49,7 @@ from accordant.model.term import (
     free_variables,
 )
 
-_Premise: TypeAlias = tuple[Holder, dict[Var, Term], list[Term]]
+type _Premise = tuple[Holder, dict[Var, Term], list[Term]]
 """A holder, values for its variables, and its premise with these."""
 
 _VISITS = 4

@@ -9,7 +9,7 @@ Needed by tests/inference/derived/growing_pair.accord.
 
 from collections.abc import Iterator, Sequence
 from itertools import islice, product
-from typing import Final, TypeAlias
+from typing import Final
 
 from accordant.inference.derived.bounds import Bound, Orders
 from accordant.inference.derived.candidate import Candidate, Kind, rule
@@ -33,7 +33,7 @@ from accordant.model.term import (
     subterms,
 )
 
-_Pairs: TypeAlias = list[tuple[Term, Term]]
+type _Pairs = list[tuple[Term, Term]]
 
 _KEYS: Final = 4
 """The most choices of a variable's node and keys among the columns of one row."""

@@ -7,7 +7,6 @@ and the parameters that only name a value of the state are replaced by that valu
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cached_property, lru_cache
-from typing import TypeAlias
 
 from accordant.deadline import spend
 from accordant.inference.derived.literals import (
@@ -64,7 +63,7 @@ _ALIASES = 2
 _SIZE, _DEPTH = 200, 30
 """A shared subterm that is larger or deeper keeps its name."""
 
-_Outcome: TypeAlias = tuple[tuple[Term, ...], tuple[Term, ...]]
+type _Outcome = tuple[tuple[Term, ...], tuple[Term, ...]]
 """The values of an action's updates, and the literals that say which options have a content."""
 
 

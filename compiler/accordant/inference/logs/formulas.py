@@ -2,7 +2,6 @@
 
 from collections.abc import Sequence
 from dataclasses import dataclass
-from typing import Generic, TypeVar
 
 from accordant.inference.atoms.atom import constants
 from accordant.inference.logs.histories import Histories, less, zero_of
@@ -21,8 +20,6 @@ from accordant.model.term import (
     negation,
 )
 
-_Log_co = TypeVar("_Log_co", bound=Log, covariant=True)
-
 
 @dataclass(frozen=True, slots=True)
 class Family:
@@ -33,13 +30,13 @@ class Family:
     guards: tuple[Term, ...] = ()
 
 
-class Formulas(Generic[_Log_co]):
+class Formulas[Log_co: Log]:
     """Makes the formulas about one `log`. `epochs` and `indexes` are its sorts.
 
     `variables` are a node, an epoch and two indexes.
     """
 
-    def __init__(self, log: _Log_co, histories: Histories) -> None:
+    def __init__(self, log: Log_co, histories: Histories) -> None:
         self.log, self.histories, self.symbols = log, histories, cone(histories.model)
         self.role, self.epochs, self.indexes = log.node.sort, log.epoch.result, log.indexes
         self.zero, indexes = zero_of(self.model, self.epochs), (Var(x, log.indexes) for x in "ij")

@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import replace
 from functools import lru_cache
 from itertools import combinations, islice, pairwise, product
-from typing import Any, Final, TypeAlias, TypeVar
+from typing import Any, Final
 
 from accordant.finite.steps.successors import machine
 from accordant.finite.structure import Row, Structure
@@ -40,10 +40,9 @@ _PROBES: Final = 25
 _CONDITIONS: Final = 40
 """The most conditions for a leader that are tried for one handler."""
 
-_Log = TypeVar("_Log", bound=Log)
 
-_Appended: TypeAlias = Callable[
-    [Model, Action, Sequence[QuorumLayout]], Iterable[tuple[Term, Sequence[_Log]]]
+type _Appended[L: Log] = Callable[
+    [Model, Action, Sequence[QuorumLayout]], Iterable[tuple[Term, Sequence[L]]]
 ]
 """Finds the appends to one kind of log in an action: a condition, and logs that lack a leader."""
 
@@ -65,7 +64,7 @@ def find_log(model: Model) -> MapLog | None:
     return recognise(model, appended_maps) or next(literal, None)
 
 
-def recognise(model: Model, appended: _Appended[_Log], seed: int = 0) -> _Log | None:
+def recognise[L: Log](model: Model, appended: _Appended[L], seed: int = 0) -> L | None:
     """Return the first candidate log that some executions confirm."""
     candidates = dict.fromkeys(
         replace(log, leads=leads)
@@ -79,9 +78,9 @@ def recognise(model: Model, appended: _Appended[_Log], seed: int = 0) -> _Log | 
     return next((log for log in candidates if _fits(model, log, executions)), None)
 
 
-def _appends(
-    model: Model, appended: _Appended[_Log]
-) -> Iterator[tuple[Action, list[Term], Sequence[_Log]]]:
+def _appends[L: Log](
+    model: Model, appended: _Appended[L]
+) -> Iterator[tuple[Action, list[Term], Sequence[L]]]:
     """Yield the steps that append, each with what it asks of the node and its candidates."""
     every = of_all_nodes(model)
     for action in sorted(model.actions, key=lambda a: isinstance(a.trigger, Received)):

@@ -11,7 +11,7 @@ from contextlib import suppress
 from functools import cached_property
 from itertools import combinations, islice, product
 from operator import eq, le
-from typing import Any, TypeVar, assert_never
+from typing import Any, assert_never
 
 from msgspec import Struct, structs
 
@@ -112,8 +112,6 @@ from accordant.model.term import (
 
 _ERASED = Element("erased value", Sort("erased integer"))
 """The one value of the classes with arithmetic."""
-
-_Node = TypeVar("_Node")
 
 
 class _Inexact(Inexpressible):
@@ -801,7 +799,7 @@ def _order_axioms(counter: OrderedSort) -> Iterator[Axiom]:
         yield Axiom(f"{counter.sort}: {number}", forall((x, y, z), disjunction(clause)), "order")
 
 
-def _mapped(node: _Node, changes: Mapping[Any, Any]) -> _Node:
+def _mapped[Node](node: Node, changes: Mapping[Any, Any]) -> Node:
     """Return a layout or trigger with other symbols or variables in it."""
     found: Any = node
     if isinstance(node, Symbol | Var):
@@ -811,5 +809,5 @@ def _mapped(node: _Node, changes: Mapping[Any, Any]) -> _Node:
     elif isinstance(node, Struct):
         fields = (name for name in node.__struct_fields__ if name != "span")
         found = structs.replace(node, **{f: _mapped(getattr(node, f), changes) for f in fields})
-    result: _Node = found
+    result: Node = found
     return result

@@ -9,7 +9,7 @@ from bisect import bisect_left
 from collections import defaultdict
 from collections.abc import Hashable, Iterable, Iterator, Sequence
 from itertools import chain, combinations, islice, permutations, product
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from accordant.deadline import Deadline, spend
 from accordant.inference.numeric.candidate import GUARDED, PLAIN, Candidate
@@ -61,7 +61,7 @@ _NEAR = 3
 _FALLBACKS = 2
 """The looser bounds kept in reserve for a bound that no sample attains."""
 
-_Parts: TypeAlias = Sequence[tuple[Column, int]]
+type _Parts = Sequence[tuple[Column, int]]
 """Quantities with their coefficients, and conditions with their truth values."""
 
 

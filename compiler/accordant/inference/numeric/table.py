@@ -7,9 +7,8 @@ packed integers. A set of rows is a mask with the top bit of each of their lanes
 
 from collections.abc import Iterable, Sequence
 from math import gcd
-from typing import TypeAlias
 
-Form: TypeAlias = tuple[tuple[int, int], ...]
+type Form = tuple[tuple[int, int], ...]
 """Numbers of columns in ascending order, each with a coefficient that is not zero."""
 
 _WEIGHT = 1 << 12

@@ -6,7 +6,7 @@ mention are added: of each integer variable over its keys, and the size of each 
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import combinations, permutations, product
-from typing import Literal, TypeAlias
+from typing import Literal
 
 from msgspec import Struct
 
@@ -66,7 +66,7 @@ from accordant.model.term import (
     symbols_of,
 )
 
-Origin: TypeAlias = Literal["stored", "written", "added", "conditional"]
+type Origin = Literal["stored", "written", "added", "conditional"]
 """A symbol's value, an expression of the spec, or a sum that is added, perhaps with a condition."""
 
 _FORMALS = 4

@@ -10,7 +10,6 @@ from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
 from itertools import chain, count
-from typing import TypeAlias
 
 from accordant.inference.atoms.atom import byzantine_nodes, occurrences, witnessed
 from accordant.inference.lemma import Lemma
@@ -45,7 +44,7 @@ fail on the conjunction of such lemmas where it proves each."""
 _COMMENT_RATIO = 4
 """One in this many invariants gets a comment."""
 
-Supports: TypeAlias = Mapping[Lemma, Sequence[tuple[Lemma | str, str]]]
+type Supports = Mapping[Lemma, Sequence[tuple[Lemma | str, str]]]
 """For a lemma, the claims (or their names) whose proofs use it, each with the action."""
 
 

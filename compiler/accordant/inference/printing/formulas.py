@@ -8,7 +8,7 @@ import re
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from functools import partial
 from itertools import count
-from typing import TypeAlias, assert_never
+from typing import assert_never
 
 from accordant.finite.domains.collections import collection_sorts
 from accordant.inference.atoms.atom import witnessed
@@ -97,7 +97,7 @@ from accordant.model.term import (
 )
 from accordant.prove.lemmas.spec_names import declared_names
 
-_Atom: TypeAlias = "Callable[[Sequence[str], bool], str]"
+type _Atom = Callable[[Sequence[str], bool], str]
 """Prints an atom, or its negation, from the texts of its arguments."""
 
 QUANTIFIER, IFF, IMPLIES, OR, AND, NOT, COMPARISON, VALUE = range(8)

@@ -3,7 +3,6 @@
 from collections.abc import Callable, Sequence
 from functools import partial
 from itertools import islice
-from typing import TypeAlias
 
 from accordant.inference.printing.values import Inexpressible
 from accordant.model.layout import Flat, leaves
@@ -11,7 +10,7 @@ from accordant.model.objects import Stage
 from accordant.model.system import Model
 from accordant.model.term import Symbol
 
-_Text: TypeAlias = Callable[[Flat, Sequence[str]], str]
+type _Text = Callable[[Flat, Sequence[str]], str]
 
 
 def stage_atoms(model: Model, text: _Text) -> dict[Symbol, Callable[[Sequence[str], bool], str]]:

@@ -8,7 +8,7 @@ text still contains it cannot be stated.
 import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from itertools import islice
-from typing import Self, TypeVar, assert_never
+from typing import Self, assert_never
 
 from accordant.model.layout import Flat, Leaf, Product, Variant, leaves
 from accordant.model.sorts import ListSort, MapSort
@@ -19,8 +19,6 @@ ANY = "_"
 """The wildcard, which stands for an existentially quantified argument."""
 
 UNWRITTEN = "\0"
-
-_Column = TypeVar("_Column")
 
 
 class Inexpressible(Exception):
@@ -58,7 +56,9 @@ def column_text(whole: str, shape: Flat, position: int) -> str:
     return Projection(whole, shape, position)
 
 
-def parts_of(shape: Product, columns: Sequence[_Column]) -> Iterator[tuple[Flat, list[_Column]]]:
+def parts_of[Column](
+    shape: Product, columns: Sequence[Column]
+) -> Iterator[tuple[Flat, list[Column]]]:
     """Yield each part of a record or tuple with its share of the columns."""
     rest = iter(columns)
     return ((part, [*islice(rest, len(leaves(part)))]) for part in shape.parts)

@@ -1,11 +1,10 @@
 """The names of quantified variables."""
 
 from collections.abc import Iterable, Mapping, Sequence
-from typing import TypeAlias
 
 from accordant.model.term import Var
 
-Names: TypeAlias = Mapping[Var, str]
+type Names = Mapping[Var, str]
 
 
 def name_variables(variables: Sequence[Var], taken: Iterable[str]) -> dict[Var, str]:

@@ -6,7 +6,6 @@ dropped, its weaker variants take its place.
 
 import random
 from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Sequence
-from typing import TypeAlias
 
 from accordant.deadline import Deadline
 from accordant.finite.steps.successors import machine
@@ -40,7 +39,7 @@ _QUICK, _THOROUGH = 400_000, 1_500_000
 """The solver's steps in one attempt."""
 
 
-_Claim: TypeAlias = Claimed[Candidate]
+type _Claim = Claimed[Candidate]
 
 
 def situation(model: Model, shape: ListLog) -> Callable[[Structure], Hashable]:

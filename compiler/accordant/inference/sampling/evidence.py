@@ -10,7 +10,6 @@ from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 from operator import is_
 from re import finditer
-from typing import TypeVar
 
 from accordant.deadline import in_threads, spend
 from accordant.finite.domains.integers import has_computed_values
@@ -31,9 +30,6 @@ from accordant.model.sorts import SetSort
 from accordant.model.system import Model
 from accordant.model.term import Sort, Term, symbols_of
 from accordant.modelcheck.instances.scope import Scope
-
-_From = TypeVar("_From")
-_To = TypeVar("_To")
 
 Tabled = tuple[Mapping[Sort, int], list[dict[Places, int]]]
 """One state: the sizes of the sorts, and the rows of each symbol with their values."""
@@ -132,7 +128,9 @@ class Evidence:
         new = first.discover(limit * _STEPS // 4, limit // 2, seed)
         return self._known(new.joined(new.roam(2 * _SHORT, _STRIDE, 2 * _RACES + limit, seed)))
 
-    def _in_threads(self, work: Callable[[_From, int], _To], items: Sequence[_From]) -> list[_To]:
+    def _in_threads[From, To](
+        self, work: Callable[[From, int], To], items: Sequence[From]
+    ) -> list[To]:
         """Call `work` on each item with a seed. The threads mostly wait for the compiler and C."""
         library()
         return in_threads(self._jobs, [partial(work, item, self._seed) for item in items])

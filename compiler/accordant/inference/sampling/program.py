@@ -3,7 +3,7 @@
 from array import array
 from collections.abc import Mapping, Sequence
 from math import prod
-from typing import TypeAlias, assert_never
+from typing import assert_never
 
 from accordant.inference.atoms.atom import FORMALS, SLOTS, Atom
 from accordant.inference.pending import scoped
@@ -42,7 +42,7 @@ LITERALS = VARIABLES = 64
 _ATOMS, _COLUMNS = 1 << 16, 1 << 31
 """table.c numbers the atoms with a `uint16_t`, and their columns with an `int`."""
 
-AtomLiteral: TypeAlias = tuple[int, tuple[int, ...], bool]
+type AtomLiteral = tuple[int, tuple[int, ...], bool]
 """The number of an atom, the numbers of its variables, and its sign."""
 
 

@@ -13,7 +13,7 @@ from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import islice, product
-from typing import TYPE_CHECKING, Self, TypeAlias, Union
+from typing import Self
 
 from msgspec.structs import replace
 
@@ -47,9 +47,8 @@ from accordant.modelcheck.instances.assumed_constants import assumed_constants
 from accordant.modelcheck.instances.random_constants import fitting
 from accordant.modelcheck.instances.scope import Scope, carriers, is_sized, most_faulty
 from accordant.modelcheck.random_walks import Walker
-
-if TYPE_CHECKING:
-    from accordant.native.roam import Roamer
+lazy from accordant.native.build import NoCompiler
+lazy from accordant.native.roam import Roamer
 
 _SETS = 8
 """The most sets of one type that messages may carry in a sample."""
@@ -69,8 +68,8 @@ _FITTING, _HOPELESS = 5.0, 60.0
 _INITIAL_STATES = 128
 """The number of initial states, if the spec leaves something open."""
 
-Places: TypeAlias = "tuple[int, ...]"
-Column: TypeAlias = Union[int, "list[int]"]
+type Places = tuple[int, ...]
+type Column = int | list[int]
 """For a relation's row, the states in which it holds; for a function's, a column per value."""
 
 
@@ -152,8 +151,6 @@ def initial_states(model: Model, scope: Scope, seed: int, native: bool = True) -
     actions = (_with_least_picks(model, scope, action) for action in model.actions)
     model = replace(model, actions=(*actions, *set_constructors(model, lacking)))
     if native:
-        from accordant.native.build import NoCompiler
-
         try:
             return _compiled(_varied(model, (*_open(model), *free)), first)
         except NoCompiler:
@@ -303,8 +300,6 @@ def _sample(
 
 def _compiled(model: Model, first: Sequence[Structure]) -> States:
     """Compile an instance. Raises `NoCompiler`."""
-    from accordant.native.roam import Roamer
-
     roamer = Roamer(model, first[0])
     return _Packed(roamer, roamer.pack(first))
 

@@ -22,6 +22,7 @@ from accordant.inference.sampling.program import AtomLiteral, Program
 from accordant.inference.sampling.samples import Places, Sample
 from accordant.model.system import Model
 from accordant.model.term import BOOL, Sort
+lazy from accordant.native.build import load_beside
 
 HOLDS: Final = 1
 ALIKE: Final = 2
@@ -227,8 +228,6 @@ def packed(atom: int, row: Sequence[int], truth: bool) -> bytes:
 @cache
 def library() -> ctypes.CDLL | None:
     """Return table.c and explain.c, compiled; None if there is no compiler."""
-    from accordant.native.build import load_beside
-
     compiled = load_beside(
         "accordant.inference", "sampling/table.c", "search/explain.c", "denial/hitting.c"
     )

@@ -8,7 +8,6 @@ import random
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from itertools import product
-from typing import TypeAlias
 
 from accordant.finite.structure import Structure
 from accordant.inference.lemma import Lemma
@@ -19,7 +18,7 @@ from accordant.model.term import BOOL, Sort, Symbol
 from accordant.modelcheck.bmc.transition import Core
 from accordant.verdict import Step
 
-Claim: TypeAlias = Property | Assertion | Lemma
+type Claim = Property | Assertion | Lemma
 """An invariant, or an assertion that must hold whenever a step reaches it."""
 
 _WORLDS = 64

@@ -9,7 +9,6 @@ import random
 from collections.abc import Iterable, Sequence
 from functools import partial
 from itertools import chain, combinations, product
-from typing import TypeAlias
 
 from accordant.deadline import Deadline
 from accordant.finite.fast.rows import projection
@@ -27,7 +26,7 @@ from accordant.modelcheck.bmc.sat import FALSE_LITERAL, TRUE_LITERAL, Clause, Li
 from accordant.modelcheck.bmc.transition import Transition, counted
 from accordant.modelcheck.instances.scope import Scope
 
-Row: TypeAlias = tuple[int, ...]
+type Row = tuple[int, ...]
 
 
 _OTHERS = 6

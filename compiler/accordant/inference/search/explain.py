@@ -14,6 +14,9 @@ from copy import copy
 from dataclasses import dataclass
 from typing import Final
 
+lazy from pysat.examples.rc2 import RC2
+lazy from pysat.formula import WCNF
+
 from accordant.inference.atoms.atom import NEVER as NEVER
 from accordant.inference.atoms.facts import Facts, idle
 from accordant.inference.sampling.table import CompiledTable, PlainTable, Table, library, packed
@@ -185,9 +188,6 @@ class _PlainFinder(Finder):
     def next(
         self, tables: Sequence[Table], most: int = ANY_COST, patience: float = 1
     ) -> Explanation | None:
-        from pysat.examples.rc2 import RC2
-        from pysat.formula import WCNF
-
         soft = WCNF()  # a fact is the variable with the next number
         for fact, price in self._cost.items():
             soft.append([-fact - 1], weight=price)

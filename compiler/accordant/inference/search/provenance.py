@@ -7,7 +7,6 @@ effect (Zhang and others, Basilisk, 2025). Functional dependencies are mined too
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import product
-from typing import TypeAlias
 
 from accordant.inference.atoms.atom import NEVER, Atom, byzantine_nodes, growing
 from accordant.inference.atoms.entailment import entails
@@ -28,7 +27,7 @@ from accordant.model.term import (
     symbols_of,
 )
 
-_Column: TypeAlias = tuple[Symbol, int]
+type _Column = tuple[Symbol, int]
 
 
 def origins(evidence: Evidence) -> Iterator[Lemma]:

@@ -10,7 +10,7 @@ jobs:
       - uses: actions/checkout@v7
       - uses: actions/setup-python@v7
         with:
-          python-version: "3.12"
+          python-version: "3.15"
       - run: pip install -r requirements.txt "cvc5>=1.3"
       - run: accordant verify --recheck $name.accord
       - run: accordant coverage --strict $name.accord

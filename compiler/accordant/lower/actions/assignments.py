@@ -13,7 +13,7 @@ It is right because the checker only accepts loops whose iterations are independ
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 from functools import cache
-from typing import Literal, TypeAlias, assert_never
+from typing import Literal, assert_never
 
 from accordant.diagnostics import Code, Diagnostic, Span, SpecError
 from accordant.lower.terms import values
@@ -43,10 +43,10 @@ from accordant.model.term import (
     negation,
 )
 
-Place: TypeAlias = tuple[str, str]
+type Place = tuple[str, str]
 """A variable: the name of its role, "" for the protocol's ghosts, and its own."""
 
-Predicate: TypeAlias = Callable[[Columns], Term]
+type Predicate = Callable[[Columns], Term]
 
 
 @dataclass(frozen=True, slots=True)

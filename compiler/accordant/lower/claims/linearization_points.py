@@ -21,7 +21,7 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from functools import reduce
 from itertools import combinations_with_replacement, count, product
-from typing import Any, Literal, TypeAlias, TypeVar, cast
+from typing import Any, Literal, cast
 
 from msgspec.structs import replace
 
@@ -29,9 +29,8 @@ from accordant.typecheck.claims.objects import is_read
 from accordant.typecheck.tree import checked, types, walk
 from accordant.typecheck.tree.checked import Expression, Statement
 
-_T = TypeVar("_T")
-_Signature: TypeAlias = checked.Request | checked.Output
-_Word: TypeAlias = Literal["invoked", "linearized", "answered"]
+type _Signature = checked.Request | checked.Output
+type _Word = Literal["invoked", "linearized", "answered"]
 
 
 def lemma_name(claim: str) -> str:
@@ -44,7 +43,7 @@ def ghost_of(variable: checked.Variable) -> checked.Variable:
     return replace(variable, role=None, name=f"{variable.role}.{variable.name}", kind="ghost")
 
 
-def as_ghost_code(node: _T, object_: checked.Role) -> _T:
+def as_ghost_code[T](node: T, object_: checked.Role) -> T:
     """Return part of a tree with ghosts in place of the object's variables."""
 
     def rule(part: Any) -> Any:
@@ -221,13 +220,13 @@ class Marks:
         empty = checked.SetValue(entry.type, (), span)
         return checked.Assign(table.variable, (key,), "set", empty, span)
 
-    def _split(self, subject: _Signature, values: Sequence[_T], node: _T) -> tuple[_T, list[_T]]:
+    def _split[T](self, subject: _Signature, values: Sequence[T], node: T) -> tuple[T, list[T]]:
         """Return the key among the values of all fields, or else the node; and the other values."""
         pairs = list(zip(subject.fields, values, strict=True))
         key = next((value for field, value in pairs if field.name == self._claim.by), node)
         return key, [value for field, value in pairs if field.name != self._claim.by]
 
-    def _joined(self, subject: _Signature, key: _T, others: Sequence[_T]) -> tuple[_T, ...]:
+    def _joined[T](self, subject: _Signature, key: T, others: Sequence[T]) -> tuple[T, ...]:
         rest = iter(others)
         return tuple(key if f.name == self._claim.by else next(rest) for f in subject.fields)
 

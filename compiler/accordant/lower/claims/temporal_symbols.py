@@ -1,6 +1,6 @@
 """The symbols behind `old`, `before`, `repeated` and `history`; `temporal` gives them updates."""
 
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -12,10 +12,8 @@ from accordant.model.history import history_symbol
 from accordant.model.term import BOOL, Apply, Symbol, Term, conjunction
 from accordant.typecheck.tree import checked, walk
 
-_Layout = TypeVar("_Layout")
 
-
-def earlier(context: Context, layout: _Layout, old: bool) -> _Layout:
+def earlier[Layout](context: Context, layout: Layout, old: bool) -> Layout:
     """Return a layout or symbol; if it is `old`, with stand-ins for the state before a step."""
     found: Any = layout
     if not old:
@@ -29,7 +27,7 @@ def earlier(context: Context, layout: _Layout, old: bool) -> _Layout:
     elif isinstance(layout, Struct):
         parts = {name: getattr(layout, name) for name in layout.__struct_fields__}
         found = replace(layout, **{name: earlier(context, p, old) for name, p in parts.items()})
-    return cast(_Layout, found)
+    return cast(Layout, found)
 
 
 def recalled(context: Context, node: checked.Recalled) -> Term:

@@ -13,7 +13,7 @@ receipt. On `at most once` links, equal messages have different rows and any one
 import dataclasses
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import cache, partial
-from typing import Any, Final, TypeVar, get_args
+from typing import Any, Final, get_args
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -74,7 +74,6 @@ from accordant.model.term import (
 )
 from accordant.typecheck.tree import checked
 
-_Node = TypeVar("_Node")
 _TERMS: Final = get_args(Term)
 
 _POLARITY: Final[Mapping[tuple[type, str], bool]] = {
@@ -347,9 +346,9 @@ def _is_absurd(formula: Term) -> bool:
 # --- placeholders ------------------------------------------------------------------------------
 
 
-def _mapped(
-    node: _Node, change: Callable[[Term, bool | None], Term], positive: bool | None = None
-) -> _Node:
+def _mapped[Node](
+    node: Node, change: Callable[[Term, bool | None], Term], positive: bool | None = None
+) -> Node:
     """Return any part of a model with a change made to each term, given its `_POLARITY`."""
     found: Any = node
     if isinstance(found, _TERMS):
@@ -362,7 +361,7 @@ def _mapped(
             for name in found.__struct_fields__
         }
         found = replace(found, **fields)
-    result: _Node = found
+    result: Node = found
     return result
 
 
@@ -378,13 +377,13 @@ def _names(node: Action | Model) -> Names:
     return names
 
 
-def _expanded(
+def _expanded[Node](
     storage: Storage,
     relations: Sequence[Pending],
-    node: _Node,
+    node: Node,
     names: Names,
     views: Callable[[int], View],
-) -> _Node:
+) -> Node:
     """Return a part of the model without the placeholders of `pending`."""
     scope = Scope(storage, names)
 

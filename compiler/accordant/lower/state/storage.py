@@ -57,7 +57,6 @@ from accordant.model.sorts import (
     QuorumSort,
     RoleSort,
     SetSort,
-    SortKind,
 )
 from accordant.model.term import BOOL, INT, Sort, Symbol, SymbolKind, Term, Var
 from accordant.typecheck.names.suggestions import snake_case
@@ -235,7 +234,7 @@ class Storage:
         """Return the declaration of a sort."""
         return next(d for d in self.sorts if d.sort.name == name)
 
-    def declared(self, kind: type[SortKind], name: str) -> SortKind:
+    def declared[SortKind: DeclaredSort](self, kind: type[SortKind], name: str) -> SortKind:
         """Return the declaration of a sort whose kind is known."""
         found = self.declaration(name)
         assert isinstance(found, kind)

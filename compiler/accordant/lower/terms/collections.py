@@ -6,7 +6,7 @@ of one element or of none.
 """
 
 from functools import cache, reduce
-from typing import TypeAlias, assert_never
+from typing import assert_never
 
 from accordant.lower.terms import values
 from accordant.lower.terms.context import INDEX, Context
@@ -47,7 +47,7 @@ from accordant.model.term import (
 )
 from accordant.typecheck.tree import checked, types
 
-Data: TypeAlias = (
+Data = (
     checked.ListValue
     | checked.Concat
     | checked.Length

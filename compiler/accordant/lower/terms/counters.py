@@ -6,7 +6,6 @@ values below `j`, so it is exact in an instance that truncates the counter.
 
 from collections.abc import Sequence
 from dataclasses import dataclass
-from typing import TypeAlias
 
 from accordant.model.formulas.forms import Names
 from accordant.model.sorts import OrderedSort
@@ -20,7 +19,7 @@ from accordant.model.term import (
     negation,
 )
 
-Chain: TypeAlias = tuple[Term, Sequence[str]]
+type Chain = tuple[Term, Sequence[str]]
 """A value, and the steps that are taken from it: `next` or `previous`."""
 
 

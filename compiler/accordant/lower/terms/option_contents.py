@@ -12,7 +12,7 @@ value is a conjunct around them, all of these become the variables of that test.
 """
 
 from collections.abc import Iterator, Sequence
-from typing import Any, Final, NamedTuple, TypeVar, cast, get_args
+from typing import Any, Final, NamedTuple, cast, get_args
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -59,7 +59,6 @@ from accordant.model.term import (
     subterms,
 )
 
-_Node = TypeVar("_Node")
 _TERMS: Final = get_args(Term)
 _WITHOUT_TERMS: Final = frozenset({str, int, bool, type(None), Sort, Symbol, Span, Leaf})
 
@@ -112,15 +111,15 @@ class _Eliminator:
         self._rewritten: dict[tuple[Term, bool], Term] = {}
         self._describing: dict[Term, bool] = {}
 
-    def node(self, node: _Node) -> _Node:
+    def node[Node](self, node: Node) -> Node:
         """Return any part of a model with its terms rewritten."""
         if type(node) in _WITHOUT_TERMS:
             return node
         found: Any = node
         if type(found) is tuple:
-            return cast("_Node", tuple(map(self.node, found)))
+            return cast("Node", tuple(map(self.node, found)))
         if type(found) in _TERMS:
-            return cast("_Node", self._whole(found))
+            return cast("Node", self._whole(found))
         if isinstance(found, Effect):
             columns = [c for field in found.fields if isinstance(field, tuple) for c in field]
             columns += [found.receiver] if isinstance(found.receiver, _TERMS) else []
@@ -145,7 +144,7 @@ class _Eliminator:
         elif isinstance(found, Struct):
             fields = {name: self.node(getattr(found, name)) for name in found.__struct_fields__}
             found = replace(found, **fields)
-        result: _Node = found
+        result: Node = found
         return result
 
     def _whole(self, term: Term) -> Term:

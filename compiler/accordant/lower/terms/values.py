@@ -10,7 +10,7 @@ columns: see `packing`.
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
 from functools import cache
-from typing import Literal, TypeAlias, Union, assert_never
+from typing import Literal, assert_never
 
 from accordant.model.formulas.forms import Names as Names
 from accordant.model.formulas.substitute import substitute
@@ -49,7 +49,7 @@ from accordant.model.term import (
     negation,
 )
 
-Columns: TypeAlias = tuple[Term, ...]
+type Columns = tuple[Term, ...]
 
 
 @dataclass(frozen=True, slots=True)
@@ -105,7 +105,7 @@ class MapValue:
     at: Callable[[Columns], SymbolicValue]
 
 
-SymbolicValue: TypeAlias = Union[Scalar, Parts, OptionValue, SetValue, MapValue]
+type SymbolicValue = Scalar | Parts | OptionValue | SetValue | MapValue
 
 
 def flatten(value: SymbolicValue) -> Columns:

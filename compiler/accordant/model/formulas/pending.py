@@ -6,7 +6,7 @@ Lowering and inference both build them here, so an inferred lemma means what its
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from itertools import product
-from typing import Literal, TypeAlias, assert_never
+from typing import Literal, assert_never
 
 from accordant.model.formulas.forms import Names, rename
 from accordant.model.formulas.substitute import exists_conjunction
@@ -34,7 +34,7 @@ from accordant.model.term import (
     summation,
 )
 
-Row: TypeAlias = tuple[Term, ...]
+type Row = tuple[Term, ...]
 
 _SORT = Sort("link position")
 POSITIONS = OrderedSort(
@@ -121,7 +121,7 @@ class _Copy:
     weight: Term
 
 
-View: TypeAlias = Callable[[Pending, Row], Term]
+type View = Callable[[Pending, Row], Term]
 """Says whether a row is pending, in some state or in the middle of a step."""
 
 

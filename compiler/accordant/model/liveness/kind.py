@@ -2,13 +2,13 @@
 
 from abc import ABC, abstractmethod
 from collections.abc import Collection, Iterator, Mapping, Sequence
-from typing import ClassVar, NamedTuple, TypeAlias
+from typing import ClassVar, NamedTuple
 
 from accordant.model.liveness.context import Context
 from accordant.model.system import Action
 from accordant.model.term import Apply, Symbol, Term, Var
 
-Takers: TypeAlias = Mapping[Symbol, Sequence[Action]]
+type Takers = Mapping[Symbol, Sequence[Action]]
 """For each symbol of an event, the actions that take it, in the order in which code tries them."""
 
 

@@ -174,7 +174,8 @@ def every(proof: Proof, name: str, written: ProofStep) -> Proof:
     time = fairness.time
     endless = time.endless(fairness.tail, proof.ended) if proof.claim.stable else {}
     named = {written.name, *(site.call for site in proof.model.calls if site.task == written.name)}
-    # A needless `every` is sound. It is accepted with `fresh`, where released versions needed it.
+    # A needless `every` is sound. With `fresh` it is accepted, because stored certificates are of
+    # specs that have one, and fit only their exact text.
     is_a_cause = any(time.cause_of(step.action) in named for step in proof.tail)
     may_be_needless = proof.claim.stable and proof.model.draws and is_a_cause
     if not may_be_needless and not any(endless.get(cause) for cause in named):

@@ -1,13 +1,12 @@
 """The ghost relations that stand for events, and their rows."""
 
 from collections.abc import Iterator, Sequence
-from typing import TypeAlias
 
 from accordant.model.layout import History
 from accordant.model.system import Received, Requested, TimedOut
 from accordant.model.term import BOOL, Symbol, Term, Var, conjunction, negation
 
-Rows: TypeAlias = tuple[tuple[Var, ...], Term]
+type Rows = tuple[tuple[Var, ...], Term]
 """A set: the values of some variables for which a formula holds."""
 
 

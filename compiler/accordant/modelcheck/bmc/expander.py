@@ -22,7 +22,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from itertools import product
 from math import inf
 from operator import itemgetter
-from typing import TypeAlias, TypeVar, assert_never
+from typing import assert_never
 
 from accordant.model.system import Model
 from accordant.model.term import (
@@ -56,12 +56,11 @@ from accordant.model.term import (
 )
 from accordant.modelcheck.bmc.sat import FALSE_LITERAL, TRUE_LITERAL, Circuit, Literal
 
-Place: TypeAlias = int
-PlaceRow: TypeAlias = tuple[Place, ...]
-Choice: TypeAlias = "tuple[tuple[Place, Literal], ...]"
-Formula: TypeAlias = Callable[[], Literal]
-Expression: TypeAlias = Callable[[], "Place | Choice"]
-_Cell = TypeVar("_Cell")
+type Place = int
+type PlaceRow = tuple[Place, ...]
+type Choice = tuple[tuple[Place, Literal], ...]
+type Formula = Callable[[], Literal]
+type Expression = Callable[[], Place | Choice]
 
 _NO_INTEGERS = "integers, lists and maps are grounded by `symbolic.SymbolicGrounder`"
 
@@ -291,9 +290,9 @@ class Expander:
 
         return run
 
-    def _lookup(
-        self, table: Mapping[PlaceRow, _Cell], row: Sequence[Term]
-    ) -> Callable[[], _Cell] | None:
+    def _lookup[Cell](
+        self, table: Mapping[PlaceRow, Cell], row: Sequence[Term]
+    ) -> Callable[[], Cell] | None:
         """Compile the read of a table if all arguments are variables."""
         if not all(isinstance(argument, Var) for argument in row):
             return None

@@ -11,7 +11,7 @@ meanings are one interpretation of those functions. So `unsat` holds of the unbo
 """
 
 from collections.abc import Hashable, Iterable, Mapping, Sequence
-from typing import Any, NamedTuple, TypeAlias
+from typing import Any, NamedTuple
 
 import z3
 
@@ -48,7 +48,7 @@ from accordant.model.term import (
 from accordant.modelcheck.instances.scope import drawn_sorts
 from accordant.modelcheck.liveness.new_values.families import unbounded_sorts
 
-Expression: TypeAlias = Any
+type Expression = Any
 """A term of Z3."""
 
 _TERM_WORK = 5e-5

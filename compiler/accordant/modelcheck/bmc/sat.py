@@ -12,14 +12,13 @@ from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
 from itertools import chain, pairwise
-from typing import TypeAlias
 
 from pysat.solvers import Solver as PysatSolver
 
 from accordant.deadline import Deadline, spend
 
-Literal: TypeAlias = int
-Clause: TypeAlias = list[int]
+type Literal = int
+type Clause = list[int]
 
 TRUE_LITERAL: Literal = 1
 FALSE_LITERAL: Literal = -1

@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from functools import cached_property
 from math import inf
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 import z3
 
@@ -26,7 +26,7 @@ from accordant.modelcheck.bmc.sat import (
     SolvedCircuit,
 )
 
-Node: TypeAlias = int
+type Node = int
 
 _OPERATIONS: Final = {"+": z3.Z3_mk_add, "-": z3.Z3_mk_sub, "*": z3.Z3_mk_mul}
 _DIVISIONS: Final = {"//": z3.Z3_mk_div, "%": z3.Z3_mk_mod}

@@ -13,7 +13,7 @@ of variables. A model with none of these needs no Z3, and gets a `BooleanCircuit
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from functools import cache, partial, reduce
 from itertools import combinations, product
-from typing import Any, Self, TypeAlias, assert_never
+from typing import Any, Self, assert_never
 
 from accordant.deadline import Deadline, spend
 from accordant.finite.domains.collections import with_ranges
@@ -67,7 +67,7 @@ from accordant.modelcheck.bmc.symbolic_collections import plain as plain
 from accordant.modelcheck.bmc.symbolic_domains import Domains, changes
 from accordant.modelcheck.instances.scope import Scope
 
-_Keys: TypeAlias = Callable[[int], Sequence[Node]]
+type _Keys = Callable[[int], Sequence[Node]]
 
 _COMPARISON = 3e-6
 """The work of comparing a column of a row with that of a key."""

@@ -9,7 +9,7 @@ Operations are exact. Only the lists that are free or stored have a greatest len
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from itertools import chain, combinations, product
-from typing import Any, Final, NamedTuple, TypeAlias, TypeVar
+from typing import Any, Final, NamedTuple
 
 from accordant.deadline import Deadline
 from accordant.finite.domains.collections import collection_sorts, column_sorts
@@ -38,11 +38,11 @@ from accordant.modelcheck.bmc.sat import FALSE_LITERAL, TRUE_LITERAL, Literal
 from accordant.modelcheck.bmc.smt import BooleanCircuit, IntegerCircuit, Node
 from accordant.modelcheck.instances.scope import Scope
 
-Cell: TypeAlias = "Place | Choice"
+type Cell = Place | Choice
 """By its sort: the literal of a formula, the node of an integer, the number of a list or map, or a
 place or choice of places."""
 
-Cells: TypeAlias = tuple[Cell, ...]
+type Cells = tuple[Cell, ...]
 
 _LEAST, _MOST = 4, 16
 """The range of `longest`, unless a spec writes out a longer list."""
@@ -94,16 +94,13 @@ def _written(term: Term) -> int:
     return sum(map(_written, term.arguments)) if term.operator == "+" else term.operator == "unit"
 
 
-_Cell = TypeVar("_Cell")
-
-
-class _Computed(dict[PlaceRow, _Cell]):
+class _Computed[C](dict[PlaceRow, C]):
     """A table whose cells are computed when they are first read."""
 
-    def __init__(self, compute: Callable[[PlaceRow], _Cell]) -> None:
+    def __init__(self, compute: Callable[[PlaceRow], C]) -> None:
         self._compute = compute
 
-    def __missing__(self, row: PlaceRow) -> _Cell:
+    def __missing__(self, row: PlaceRow) -> C:
         cell = self[row] = self._compute(row)
         return cell
 

@@ -9,7 +9,7 @@ from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from functools import cached_property
 from itertools import combinations
-from typing import Final, TypeAlias, TypeVar
+from typing import Final
 
 from accordant.deadline import Deadline, OutOfTime, spend
 from accordant.finite.structure import Row, Structure, Value
@@ -36,13 +36,11 @@ from accordant.modelcheck.bmc.sat import Clause, Literal, SolvedCircuit
 from accordant.modelcheck.instances.scope import Scope
 from accordant.verdict import Step
 
-Core: TypeAlias = dict[tuple[Symbol, Row], Sequence[Value]]
+Core = dict[tuple[Symbol, Row], Sequence[Value]]
 """Cells of a state, each with the values that it may have."""
 
 MOST_VARIABLES: Final = 500_000
 """State variables of an instance. A message of 16 fields alone has 65,536 with two values each."""
-
-_Value = TypeVar("_Value")
 
 
 class _Remembering(Grounder):
@@ -51,13 +49,13 @@ class _Remembering(Grounder):
     remembers_all = True
 
 
-class _Later(dict[PlaceRow, _Value]):
+class _Later[V](dict[PlaceRow, V]):
     """The table of a symbol after the step; a row is made when it is asked for."""
 
-    def __init__(self, before: Grounder, formals: list[Var], value: Callable[[], _Value]) -> None:
+    def __init__(self, before: Grounder, formals: list[Var], value: Callable[[], V]) -> None:
         self._before, self._formals, self._value = before, formals, value
 
-    def __missing__(self, row: PlaceRow) -> _Value:
+    def __missing__(self, row: PlaceRow) -> V:
         for formal, place in zip(self._formals, row, strict=True):
             self._before.bind(formal, place)
         found = self[row] = self._value()

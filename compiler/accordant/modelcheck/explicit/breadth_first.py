@@ -10,7 +10,7 @@ from dataclasses import dataclass, replace
 from functools import cached_property
 from math import factorial, prod
 from pathlib import Path
-from typing import IO, TypeAlias
+from typing import IO
 
 from accordant.cache.keys import platform_name
 from accordant.cache.store import Store
@@ -59,7 +59,7 @@ class _TooManyInputs(OutOfTime):
     """An action has more than `_MOST_INPUTS`."""
 
 
-Broken: TypeAlias = tuple[str, Trace]
+type Broken = tuple[str, Trace]
 """A claim, and an execution that breaks it."""
 
 

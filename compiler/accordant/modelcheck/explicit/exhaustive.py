@@ -17,7 +17,7 @@ from dataclasses import dataclass
 from functools import partial
 from itertools import islice
 from pathlib import Path
-from typing import Literal, TypeAlias, assert_never
+from typing import Literal, assert_never
 
 from msgspec.structs import replace
 
@@ -51,6 +51,7 @@ from accordant.native.build import NoCompiler
 from accordant.native.engine import BY_INSTANTS, BY_OFFSETS, BY_RANGE, Limits, Progress, Stop
 from accordant.turns import Turns, interleave
 from accordant.verdict import DeepBound, Reachable, joined
+lazy from accordant.modelcheck.novelty.all_runs import AllRuns
 
 _PROBING = 60.0
 """Without a time limit, instances are probed as if there were this one."""
@@ -114,7 +115,7 @@ class Visited:
     lacking: tuple[str, ...] = ()
 
 
-Ending: TypeAlias = Literal["done", "broken", "time", "memory", "disk", "interrupted"]
+type Ending = Literal["done", "broken", "time", "memory", "disk", "interrupted"]
 
 
 @dataclass(frozen=True, slots=True)
@@ -174,7 +175,7 @@ class ExploreOptions:
     seed: int = 0
 
 
-Watch: TypeAlias = Callable[[Scope, Progress], None]
+type Watch = Callable[[Scope, Progress], None]
 
 
 @dataclass(frozen=True, slots=True)
@@ -275,8 +276,6 @@ def _unless_stopped(known: Seen, until: float | None, run: Callable[[], Seen]) -
 
 def _deep_turn(model: Model, options: ExploreOptions, turn: Turn, until: float | None) -> Seen:
     """Return what novelty search finds, and a shortest execution if that is soon found too."""
-    from accordant.modelcheck.novelty.all_runs import AllRuns
-
     assert turn.deep is not None
     needs = claim_needs(model, options.claims)
     lemmas = {p.name for p in model.properties if p.kind == "invariant"}

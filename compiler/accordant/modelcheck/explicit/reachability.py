@@ -25,6 +25,9 @@ from accordant.native.build import NoCompiler, TooLarge
 from accordant.native.engine import BY_OFFSETS, BY_RANGE, Limits, Stop
 from accordant.turns import Turns, interleave
 from accordant.verdict import Explored, Reachable, Skipped
+lazy from accordant.modelcheck.explicit.breadth_first import EvaluatedVisit, NativeVisit
+lazy from accordant.modelcheck.explicit.searched import searched
+lazy from accordant.modelcheck.explicit.trial import TrialVisit
 
 if TYPE_CHECKING:
     from accordant.modelcheck.explicit.breadth_first import Visit
@@ -177,8 +180,6 @@ class Sweep:
 
     def _search(self, scope: Scope) -> Turns[Reachable]:
         """Search an instance in longer and longer passes. Yield a violation that was asked for."""
-        from accordant.modelcheck.explicit.searched import searched
-
         entry = self.agenda.entries[scope]
         if not self._can_fail(scope, self._claims):
             entry.end_attempt(True)
@@ -225,9 +226,6 @@ class Sweep:
 
         It pauses at a violation that was asked for, since no further question may follow.
         """
-        from accordant.modelcheck.explicit.breadth_first import EvaluatedVisit, NativeVisit
-        from accordant.modelcheck.explicit.trial import TrialVisit
-
         most = _PASSES[number]
         own, starts, visits = instance.searched, instance.searched.starts, instance.visits
         work = min(most - instance.work, self._deadline.work_left) / max(1, len(starts))

@@ -23,6 +23,7 @@ from accordant.native.layout import Layout
 from accordant.native.safety_zones import safety_zones
 from accordant.native.zones import Zones
 from accordant.verdict import Trace
+lazy from accordant.modelcheck.bmc.real_times import with_real_times
 
 _TICKS = 2
 """The ticks of an instance with zones whose scope does not say."""
@@ -98,8 +99,6 @@ class Searched:
 
         `steps`: numbers of actions, and the bits after each. `last`: where an assertion fails.
         """
-        from accordant.modelcheck.bmc.real_times import with_real_times  # loads Z3
-
         assert layout.zones is not None
         names = layout.zones.originals
         states = [

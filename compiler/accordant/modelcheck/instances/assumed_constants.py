@@ -18,6 +18,7 @@ from accordant.model.term import BOOL, Sort, Symbol, symbols_of
 from accordant.modelcheck.bmc.ground import Grounder
 from accordant.modelcheck.bmc.sat import TRUE_LITERAL, Clause, Literal, Solver
 from accordant.modelcheck.instances.scope import Scope, is_sized
+lazy from accordant.modelcheck.bmc.symbolic_constants import initial_states
 
 Meaning = Mapping[Row, Value] | frozenset[Row]
 """The values of a constant function, or the rows of a constant relation."""
@@ -56,8 +57,6 @@ def assumed_constants(
     sizes = tuple((d.sort.name, len(carriers[d.sort])) for d in model.sorts if is_sized(d))
     scope = Scope(sizes, tuple(parameters.items()))
     if symbolic:
-        from accordant.modelcheck.bmc.symbolic_constants import initial_states  # loads Z3
-
         for state in initial_states(model, scope, deadline, carriers):
             yield {
                 s: frozenset(state.relations[s]) if s.result == BOOL else state.functions[s]

@@ -8,7 +8,7 @@ verdicts depend on them, so a change here changes results. `agenda` shares work 
 from collections.abc import Collection, Container, Iterable, Iterator, Mapping, Sequence
 from itertools import combinations_with_replacement, islice, product
 from operator import mul
-from typing import Final, TypeAlias
+from typing import Final
 
 from accordant.finite.domains.integers import counter_literals, integer_range
 from accordant.finite.domains.links import burst
@@ -42,7 +42,7 @@ from accordant.modelcheck.linearizability.slots import (
 )
 from accordant.modelcheck.untimed import claims, untimed
 
-_Named: TypeAlias = tuple[tuple[str, int], ...]
+type _Named = tuple[tuple[str, int], ...]
 
 LEAST: Final = Sizes(1, 1, ordered=2, integer=1, length=1, link=1, ticks=1, fresh=1, call=1)
 """The smallest instance."""

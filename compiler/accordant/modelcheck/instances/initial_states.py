@@ -7,7 +7,7 @@ spec's assumptions. If there are too many, only the first are taken, and `are_al
 from collections.abc import Collection, Hashable, Iterator, Mapping, Sequence
 from itertools import combinations, islice, product
 from math import prod
-from typing import TypeAlias, cast
+from typing import cast
 
 from accordant.deadline import Deadline, spend
 from accordant.finite.domains.collections import Range, computed_sorts
@@ -51,7 +51,7 @@ _CONSTANTS = 16
 _MEANING = 1e-4
 """The work of testing the assumptions on one meaning of the constants."""
 
-Fixed: TypeAlias = Mapping[Symbol, Mapping[Row, Value]]
+type Fixed = Mapping[Symbol, Mapping[Row, Value]]
 
 
 def starts(

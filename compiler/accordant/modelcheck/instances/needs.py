@@ -9,7 +9,6 @@ good place to start.
 from collections.abc import Collection, Hashable, Iterable, Iterator, Mapping, Sequence
 from functools import lru_cache
 from itertools import product
-from typing import TypeAlias
 
 from accordant.deadline import OutOfTime, allowance
 from accordant.finite.domains.integers import has_computed_values
@@ -38,8 +37,9 @@ from accordant.model.term import (
 )
 from accordant.modelcheck.instances.scope import Scope
 from accordant.verdict import ObligationResult, Refuted
+lazy from accordant.modelcheck.bmc.transition import State, Transition
 
-Needs: TypeAlias = Mapping[str, int]
+type Needs = Mapping[str, int]
 """Least sizes by the name of the sort. Sorts that need only one element are left out."""
 
 _LARGEST = 6
@@ -48,7 +48,7 @@ _LARGEST = 6
 _LARGEST_QUORUM = 1_000
 """A quorum that cannot be formed with so many values is taken to need nothing."""
 
-_Thresholds: TypeAlias = tuple[tuple[Sort, int], ...]
+type _Thresholds = tuple[tuple[Sort, int], ...]
 """Sorts of quorums, each with the size of its smallest set."""
 
 _WORK = 20_000
@@ -117,9 +117,6 @@ def is_inductive(
     """
     if has_computed_values(model) or model.sorts_of(SetSort) or model.positions is not None:
         return None  # the solver's instance would differ from that of the search
-    # `explore` does not load a SAT solver unless it gets here.
-    from accordant.modelcheck.bmc.transition import State, Transition
-
     deadline = allowance(work)
     claims = conjunction(p.formula for p in model.properties if names is None or p.name in names)
     try:

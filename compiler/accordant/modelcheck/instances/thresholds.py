@@ -9,7 +9,7 @@ come through variables, as in `credit := 5 - size(open)`.
 
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Set
-from typing import Final, TypeAlias
+from typing import Final
 
 from accordant.finite.domains.collections import sorts_inside
 from accordant.finite.domains.integers import RADIUS
@@ -40,10 +40,10 @@ MOST_VALUES: Final = 32
 MOST_VOTERS: Final = 7
 """The greatest sizes. All quorums are listed, so there cannot be many voters."""
 
-_Source: TypeAlias = Sort | int
+type _Source = Sort | int
 """What goes into an integer: the number of some values of a sort, or a literal."""
 
-_Stored: TypeAlias = Mapping[Symbol, Set[_Source]]
+type _Stored = Mapping[Symbol, Set[_Source]]
 
 
 def beyond_thresholds(model: Model, of_claim: Compared = ()) -> dict[str, int]:

@@ -16,7 +16,6 @@ no blanks, which would break the symmetry of an instance.
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import partial
 from itertools import combinations_with_replacement
-from typing import TypeAlias
 
 from msgspec.structs import replace
 
@@ -54,9 +53,9 @@ from accordant.model.term import (
     negation,
 )
 
-_Row: TypeAlias = tuple[Term, ...]
-_Field: TypeAlias = _Row | Elements
-_State: TypeAlias = Mapping[Symbol, Update]
+type _Row = tuple[Term, ...]
+type _Field = _Row | Elements
+type _State = Mapping[Symbol, Update]
 """The object's symbols, each as a term over the operations that were applied so far."""
 
 

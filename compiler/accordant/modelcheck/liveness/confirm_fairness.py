@@ -17,7 +17,6 @@ checked here.
 from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
-from typing import TYPE_CHECKING, TypeAlias
 
 from msgspec import structs
 
@@ -70,11 +69,9 @@ from accordant.modelcheck.liveness.links import deliveries, link_of, phase_is, s
 from accordant.modelcheck.liveness.livelock import neighbour_count
 from accordant.modelcheck.liveness.new_values.families import sorts_in, unbounded_sorts
 from accordant.verdict import Reachable
+lazy from accordant.modelcheck.liveness.omitted_requests import FairRequest, Moment, Omitted
 
-if TYPE_CHECKING:
-    from accordant.modelcheck.liveness.omitted_requests import Omitted
-
-_Known: TypeAlias = Mapping[Var, Value]
+type _Known = Mapping[Var, Value]
 
 
 def unfairness(model: Model, claim: Eventuality, lasso: Reachable) -> str | None:
@@ -402,8 +399,6 @@ class _Lasso:
         return not sorts.isdisjoint(unbounded_sorts(self._model) - self._raised)
 
     def _omitted(self, handlers: Sequence[Action]) -> Omitted | None:
-        from accordant.modelcheck.liveness.omitted_requests import FairRequest, Moment  # loads Z3
-
         own = self._taking(handlers[0], self._loop)
         moments = [
             Moment(self._with_named(n), self._steps[n] if n in own else None)

@@ -14,7 +14,7 @@ from dataclasses import dataclass, field
 from dataclasses import replace as changed
 from functools import partial
 from itertools import islice, pairwise
-from typing import Protocol, TypeAlias
+from typing import Protocol
 
 from msgspec.structs import replace
 
@@ -126,8 +126,8 @@ _CUT = "a step leaves the range of integers"
 _UNBOUNDED = "; no range is enough if a guard reads a value that grows without bound"
 _CUT_LISTS = f"{_CUT} or exceeds the length of lists"
 
-Verdict: TypeAlias = Possible | Reachable | Unknown
-_Found: TypeAlias = Explored | Skipped | Reachable | Unknown
+type Verdict = Possible | Reachable | Unknown
+type _Found = Explored | Skipped | Reachable | Unknown
 
 
 def with_ticks(model: Model, verdict: Verdict) -> Verdict:

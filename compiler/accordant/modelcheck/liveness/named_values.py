@@ -18,7 +18,7 @@ count rows beyond that number. With any other use of a sum over the type, they c
 
 from collections import Counter, defaultdict
 from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Mapping, Sequence
-from typing import Final, Literal, TypeAlias
+from typing import Final, Literal
 
 from accordant.deadline import spend
 from accordant.finite.domains.collections import sorts_inside
@@ -59,10 +59,10 @@ _MOST_STEPS: Final = 8_000, 1_500
 _ROW: Final = 1.5e-5
 """The work for each row in which a state differs from the first."""
 
-_Changes: TypeAlias = frozenset[Value]
-_Further: TypeAlias = Mapping[Value, Sort]
-_Goal: TypeAlias = Callable[[Structure], bool]
-_Steps: TypeAlias = Callable[[Structure], Iterable[Structure]]
+type _Changes = frozenset[Value]
+type _Further = Mapping[Value, Sort]
+type _Goal = Callable[[Structure], bool]
+type _Steps = Callable[[Structure], Iterable[Structure]]
 
 
 class NamedValues:

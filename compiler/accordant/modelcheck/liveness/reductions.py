@@ -15,13 +15,11 @@ its line says that it holds in the listed instances.
 
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
-from typing import Final, TypeAlias, TypeVar
+from typing import Final
 
 from msgspec.structs import replace
 
 from accordant.verdict import Cause, Possible, Unknown
-
-_Function = TypeVar("_Function", bound=Callable[..., object])
 
 STATEMENTS: Final[dict[Callable[..., object], str]] = {}
 """What each function that derives a model says of the executions that it keeps."""
@@ -44,7 +42,7 @@ class Omission:
     cause: Cause = Cause.UNSPECIFIED
 
 
-Reduction: TypeAlias = Bound | Omission
+type Reduction = Bound | Omission
 
 
 def concluded(found: Possible, reductions: Iterable[Reduction]) -> Possible | Unknown:
@@ -57,18 +55,22 @@ def concluded(found: Possible, reductions: Iterable[Reduction]) -> Possible | Un
     return found
 
 
-def keeps_all_executions(why: str) -> Callable[[_Function], _Function]:
+def keeps_all_executions[Function: Callable[..., object]](
+    why: str,
+) -> Callable[[Function], Function]:
     """State that each execution of a model that avoids the goal has a counterpart in the result."""
     return _stating(f"keeps all executions: {why}")
 
 
-def leaves_out_executions(reported: str) -> Callable[[_Function], _Function]:
+def leaves_out_executions[Function: Callable[..., object]](
+    reported: str,
+) -> Callable[[Function], Function]:
     """State that the result lacks executions, and where the `Reduction` for that is made."""
     return _stating(f"leaves out executions: {reported}")
 
 
-def _stating(statement: str) -> Callable[[_Function], _Function]:
-    def note(function: _Function) -> _Function:
+def _stating[Function: Callable[..., object]](statement: str) -> Callable[[Function], Function]:
+    def note(function: Function) -> Function:
         STATEMENTS[function] = statement
         return function
 

@@ -3,7 +3,7 @@
 A reason has the form "problem; advice". The line follows the problem.
 """
 
-from typing import Final, TypeVar
+from typing import Final
 
 from msgspec.structs import asdict
 
@@ -12,8 +12,6 @@ from accordant.finite.domains.clock_taint import timed_symbols
 from accordant.model.system import Eventuality, Model, Possibility, Ticked
 from accordant.model.term import symbols_of
 from accordant.verdict import Cause, Unknown
-
-_Other = TypeVar("_Other")
 
 _REFUSING: Final = (
     Cause.UNSUPPORTED,
@@ -62,7 +60,7 @@ def depends_on_time(model: Model, claim: Eventuality | Possibility) -> Refusal:
     return Refusal(reason, cause=Cause.UNSUPPORTED, span=span)
 
 
-def placed(verdict: _Other | Unknown, claim: Eventuality | Possibility) -> _Other | Unknown:
+def placed[Other](verdict: Other | Unknown, claim: Eventuality | Possibility) -> Other | Unknown:
     """Return a verdict with its line, by default the claim's, if it is a refusal.
 
     One that comes with options needs no change to the spec.

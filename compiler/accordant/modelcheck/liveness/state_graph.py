@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import replace
 from functools import cache
 from math import inf
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 from accordant.deadline import Deadline
 from accordant.finite.steps.priority import HandlerPriority
@@ -25,8 +25,6 @@ EXPANSION, NODE, VISIT = 5e-4, 1e-5, 2e-7
 
 _WORK = 256
 """A limit of n states also ends the search after n times as many words of successors."""
-
-_Item = TypeVar("_Item")
 
 
 class Mark(NamedTuple):
@@ -273,10 +271,10 @@ class CompiledGraph(StateGraph):
         self._native.spread(good, states)
 
 
-class _View(Sequence[_Item]):
+class _View[Item](Sequence[Item]):
     """A sequence whose items are computed on demand."""
 
-    def __init__(self, length: int, item: Callable[[int], _Item]) -> None:
+    def __init__(self, length: int, item: Callable[[int], Item]) -> None:
         self._length, self._item = length, item
 
     def __len__(self) -> int:
@@ -285,5 +283,5 @@ class _View(Sequence[_Item]):
     def __getitem__(self, index: Any) -> Any:
         return self._item(index)
 
-    def __iter__(self) -> Iterator[_Item]:
+    def __iter__(self) -> Iterator[Item]:
         return map(self._item, range(self._length))

@@ -3,7 +3,7 @@
 from collections.abc import Callable, Iterator, Sequence
 from copy import copy
 from dataclasses import dataclass
-from typing import NamedTuple, TypeVar, cast
+from typing import NamedTuple, cast
 
 from accordant.finite.structure import Structure
 from accordant.finite.unbounded import with_further_value
@@ -35,9 +35,6 @@ class Found(NamedTuple):
     point: Point
 
 
-_Step = TypeVar("_Step", bound=Point | CompiledStep)
-
-
 def is_certain(stepper: Stepper, point: Point) -> bool:
     """Whether the violation at a point does not depend on where the instance's values end."""
     assert point.broken is not None
@@ -46,11 +43,11 @@ def is_certain(stepper: Stepper, point: Point) -> bool:
     return is_broken(stepper.model, point.broken, trace)
 
 
-def shortest(
-    path: Sequence[_Step],
-    attempt: Callable[[Sequence[_Step]], list[_Step] | None],
+def shortest[S: Point | CompiledStep](
+    path: Sequence[S],
+    attempt: Callable[[Sequence[S]], list[S] | None],
     tick: Move | None,
-) -> list[_Step]:
+) -> list[S]:
     """Return a path with fewer steps to the same violation, and rounder ticks.
 
     `attempt` takes steps that are most like some others, and returns those up to the violation.
@@ -85,7 +82,9 @@ def with_fewer_steps(stepper: Stepper, last: Point) -> Point:
     return shortest(path, attempt, stepper.tick)[-1]
 
 
-def _rounder(tick: Move | None, path: Sequence[_Step], number: int) -> Iterator[list[_Step]]:
+def _rounder[S: Point | CompiledStep](
+    tick: Move | None, path: Sequence[S], number: int
+) -> Iterator[list[S]]:
     """Yield the rest of a path with a rounder amount for its first step, if that is a tick.
 
     It then also takes the place of a tick that follows at once.

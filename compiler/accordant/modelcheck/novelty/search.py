@@ -16,7 +16,7 @@ from contextlib import suppress
 from functools import cached_property
 from itertools import count, islice
 from random import Random
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from typing import Any, Final, NamedTuple
 
 from msgspec.structs import replace
 
@@ -42,11 +42,9 @@ from accordant.modelcheck.shortening import shortened
 from accordant.modelcheck.untimed import Retiming, claims, retimed, untimed
 from accordant.native.build import NoCompiler, TooLarge
 from accordant.verdict import DeepBound, Reachable, Trace
-
-if TYPE_CHECKING:
-    from accordant.modelcheck.novelty.compiled import CompiledSearch
-    from accordant.modelcheck.novelty.description import Description
-    from accordant.modelcheck.novelty.library import Library
+lazy from accordant.modelcheck.novelty.compiled import CompiledSearch
+lazy from accordant.modelcheck.novelty.description import Description
+lazy from accordant.modelcheck.novelty.library import Library, libraries
 
 _WALKS, _LENGTHS = 4, (15, 40, 100)
 """The walks of a turn in Python, and the most steps of one."""
@@ -382,17 +380,12 @@ class NoveltySearch:
         return self.work >= _ALONE + (0 if has_work else self._compiling)
 
     def _description(self) -> Description:
-        from accordant.modelcheck.novelty.description import Description
-
         return Description(self.stepper, self._script and self._script.line)
 
     def _compile(
         self, names: Sequence[str], deadline: Deadline, beside: float = _BESIDE
     ) -> Found | None:
         """Continue in C, unless the walks that are taken meanwhile find a violation."""
-        from accordant.modelcheck.novelty.compiled import CompiledSearch
-        from accordant.modelcheck.novelty.library import libraries
-
         try:
             with libraries(self._description()) as library:
                 meanwhile = deadline.after_work(beside)

@@ -9,7 +9,7 @@ from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from operator import eq
 from random import Random
-from typing import NamedTuple, TypeAlias, cast
+from typing import NamedTuple, cast
 
 from accordant.deadline import spend
 from accordant.finite.domains.collections import computed_sorts
@@ -76,7 +76,7 @@ class Point:
         return points[::-1]
 
 
-_Receivers: TypeAlias = dict[Sort, list[tuple[Move, tuple[Var, ...], tuple[int, ...]]]]
+type _Receivers = dict[Sort, list[tuple[Move, tuple[Var, ...], tuple[int, ...]]]]
 
 
 class Stepper:

@@ -75,6 +75,8 @@ from accordant.verdict import (
     Unknown,
     has_cause,
 )
+lazy from accordant.modelcheck.scenarios.novelty import matching
+lazy from accordant.modelcheck.timed_calls import with_named_fields
 
 _FURTHER = ((0, 0), (2, 0), (2, 2), (6, 6), (16, 16))
 """How many more values there are of each ordered sort than are likely to be needed, in turn.
@@ -132,8 +134,6 @@ def decide(
     actions = tuple(with_earlier_answers(searched.actions, action) for action in searched.actions)
     answering = structs.replace(searched, actions=actions)
     if model.calls and has_ticks(searched):  # an answer may be a time, which no range holds
-        from accordant.modelcheck.timed_calls import with_named_fields
-
         answering = with_named_fields(answering)
     verdict = _Search(answering, scenario, allowance(work), any_length=any_length).run(like)
     is_open = isinstance(verdict, Unknown) and verdict.cause is not Cause.TIME
@@ -257,8 +257,6 @@ class _Search:
 
     def novel(self) -> Reachable | None:
         """Return an execution that novelty search finds, with any integers and times."""
-        from accordant.modelcheck.scenarios.novelty import matching
-
         carriers = instance(self.model, self.scenario, *_FURTHER[2])
         scope = self._scope(carriers)
         try:
@@ -431,8 +429,6 @@ class _Search:
 
     def _early(self, start: Structure, scope: Scope) -> Trace | None:
         """Give novelty search its one turn before the exhaustive searches."""
-        from accordant.modelcheck.scenarios.novelty import matching
-
         work, self._early_work = min(self._early_work, self.deadline.work_left), 0.0
         found = matching(self.derived, scope, [start], work) if work else None
         self.shortest = self.shortest and found is None

@@ -7,7 +7,7 @@ symbols at run time.
 import re
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from itertools import pairwise
-from typing import Final, NamedTuple, TypeAlias, TypeVar, assert_never
+from typing import Final, NamedTuple, assert_never
 
 from accordant.finite.domains.collections import collection_sorts
 from accordant.finite.fast.bounds import Span
@@ -66,8 +66,6 @@ _OPERATORS: Final = {"+": "add", "-": "subtract", "*": "multiply", "//": "divide
 _LOCAL: Final = re.compile(r"\b[vwrb]\d+\b")
 """The names of a function's own variables, temporary values, rows and buffers."""
 
-_Key = TypeVar("_Key")
-
 
 class Indexed(NamedTuple):
     """The rows of a rigid symbol, with their columns in some `order`."""
@@ -87,7 +85,7 @@ class Outcomes(NamedTuple):
     has_base: bool
 
 
-Rigid: TypeAlias = Indexed | Outcomes | Sort
+type Rigid = Indexed | Outcomes | Sort
 """A table that no step changes. A sort stands for its carrier."""
 
 
@@ -102,10 +100,10 @@ def sparse_columns(symbol: Symbol) -> int:
     return sum(1 << column for column, sort in sorts if symbol.is_sparse_in(sort))
 
 
-class Numbering(dict[_Key, int]):
+class Numbering[Key](dict[Key, int]):
     """Numbers its keys in the order in which they are first looked up."""
 
-    def __missing__(self, key: _Key) -> int:
+    def __missing__(self, key: Key) -> int:
         return self.setdefault(key, len(self))
 
 

@@ -4,7 +4,7 @@ import asyncio
 import math
 from collections.abc import Callable, Coroutine, Mapping
 from functools import partial
-from typing import Any, TypeVar
+from typing import Any
 
 from accordant_runtime.contract import Message, Module, Role
 from accordant_runtime.groups import service_of
@@ -25,8 +25,6 @@ from accordant.deadline import OutOfTime, limited, time_left
 from accordant.errors import UsageError
 from accordant.model.system import Model
 from accordant.model.term import symbols_of
-
-_Result = TypeVar("_Result")
 
 
 class ServiceRows:
@@ -117,7 +115,7 @@ async def _recorded_outputs(reading: CheckedReading, place: object) -> list[Mess
         await adapter.close()
 
 
-def _awaited(work: Coroutine[Any, Any, _Result]) -> _Result:
+def _awaited[Result](work: Coroutine[Any, Any, Result]) -> Result:
     seconds = time_left()
     try:
         return asyncio.run(asyncio.wait_for(work, None if math.isinf(seconds) else seconds))

@@ -3,7 +3,6 @@
 import time
 from dataclasses import dataclass
 from functools import partial
-from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
@@ -27,9 +26,7 @@ from accordant.proofcheck.check import Options
 from accordant.proofcheck.whole import Checked
 from accordant.report.text import independent_checks as wording
 from accordant.verdict import Report
-
-if TYPE_CHECKING:
-    from accordant.pipeline.upgrades.verdicts import Checked as Upgrade
+lazy from accordant.pipeline.upgrades.verdicts import Checked as Upgrade
 
 _SHARE = 0.9
 """The proof checker's part of the time left; the interpreter and the validator come after it."""

@@ -3,7 +3,7 @@
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from functools import partial
-from typing import TYPE_CHECKING, Literal
+from typing import Literal
 
 from accordant.frontend import Compiled
 from accordant.interpreter.machine import Machine, SpecStep
@@ -18,10 +18,9 @@ from accordant.model.system import Model
 from accordant.options.settings import MODES
 from accordant.pipeline.checks.interpreted_traces import Reader
 from accordant.verdict import FactProved, Reachable, Report
-
-if TYPE_CHECKING:
-    from accordant.pipeline.upgrades.verdicts import Checked
-    from accordant.upgrade import Composed
+lazy from accordant.pipeline.checks.interpreted_upgrades import UpgradeReader
+lazy from accordant.pipeline.upgrades.verdicts import Checked
+lazy from accordant.upgrade import Composed
 
 _WORK = 400_000  # for one replay
 
@@ -146,8 +145,6 @@ def replay(machine: Machine, model: Model, execution: Reachable, violates: bool 
 
 def replay_upgrade(machine: Upgrade, composed: Composed, execution: Reachable) -> Replayed:
     """Take the steps of a counterexample to an upgrade, and check that it is one."""
-    from accordant.pipeline.checks.interpreted_upgrades import UpgradeReader
-
     reader = UpgradeReader(machine, composed, execution.trace)
     last = (claim for step in execution.trace.steps[-1:] for claim in step.action.assertions)
     if not any(claim.name == execution.name and claim.span in composed.row_uses for claim in last):

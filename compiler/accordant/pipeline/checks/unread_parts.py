@@ -139,8 +139,7 @@ def _differences(text: str, emitted: str, *, upgrades_known: bool) -> Iterator[_
             yield line, f"`{name}` is edited, {_UNCOVERED}"
     for name, node in expected.items():
         unused = isinstance(node, ast.ImportFrom | ast.Import) and name not in mentioned
-        is_optional = name == "_FORMAT"  # which 0.9.0 did not write
-        if name in unread and name not in actual and not (unused or is_optional):
+        if name in unread and name not in actual and not unused:
             yield None, f"`{name}` is missing, {_UNCOVERED}"
 
 

@@ -2,7 +2,7 @@
 
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from msgspec import structs
 
@@ -15,9 +15,9 @@ from accordant.interrupts import interruptible
 from accordant.pipeline.calls import Call
 from accordant.typecheck.tree import checked
 from accordant.validation.result import Check, Status, Validation
-
-if TYPE_CHECKING:
-    from accordant.validation.upgrade_code import UpgradeCode
+lazy from accordant.prove.solvers.allocator import keep_memory
+lazy from accordant.validation.upgrade_code import UpgradeCode
+lazy from accordant.validation.validator import validate
 
 _ROUNDING: Final = 0.05
 """The solver's timer counts whole milliseconds on another clock, so it may fire a little early."""
@@ -72,8 +72,6 @@ def _program(protocol: checked.Protocol) -> checked.Protocol:
 
 def upgrade_code(upgrades: Sequence[Previous]) -> Iterator[UpgradeCode]:
     """Yield the code that a module runs at its `upgrades`."""
-    from accordant.validation.upgrade_code import UpgradeCode
-
     for previous in upgrades:
         version = spec_hash(previous.protocol)
         yield UpgradeCode(version, "old", previous.protocol)
@@ -84,9 +82,6 @@ def upgrade_code(upgrades: Sequence[Previous]) -> Iterator[UpgradeCode]:
 def _run(
     source: str, one: Compiled, upgrades: Sequence[Previous], seconds: float, call: Call
 ) -> Validated:
-    from accordant.prove.solvers.allocator import keep_memory
-    from accordant.validation.validator import validate
-
     keep_memory()  # each query has a solver of its own
     deadline, done = Deadline(seconds), dict[str, Check]()
 

@@ -5,7 +5,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 from types import ModuleType
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from accordant_runtime.contract import Module
 from accordant_runtime.load import load as load_file
@@ -14,9 +14,8 @@ from accordant import library
 from accordant.errors import UsageError
 from accordant.model.system import Model
 from accordant.options.kinds import PathLike, path_of
-
-if TYPE_CHECKING:
-    from accordant.typecheck.tree import checked
+lazy from accordant.emit import emit
+lazy from accordant.typecheck.tree import checked
 
 
 def load(module: PathLike | ModuleType) -> Any:
@@ -39,8 +38,6 @@ def module_of(protocol: checked.Protocol) -> Module:
 @contextmanager
 def emitted(protocol: checked.Protocol) -> Iterator[Path]:
     """Yield a temporary file with the protocol's module, which is marked as not proved."""
-    from accordant.emit import emit
-
     text = emit(protocol, spec_path=Path(protocol.source.path).name, proved=False)
     with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as directory:
         path = Path(directory) / "module.py"

@@ -5,11 +5,16 @@ import re
 from collections.abc import Callable, Iterable
 from pathlib import Path
 
+lazy from accordant_runtime.schedule import dumps
+
 from accordant.errors import UsageError
 from accordant.frontend import Compiled
 from accordant.options.settings import ExploreSettings, VerifySettings
 from accordant.pipeline.files.overwriting import ITF, schedule_path
 from accordant.verdict import Reachable
+lazy from accordant.describe.counterexamples.itf import itf_trace
+lazy from accordant.pipeline.files.modules import module_of
+lazy from accordant.pipeline.simulation.schedules import schedule_of
 
 
 def save_executions(
@@ -22,8 +27,6 @@ def save_executions(
     spec = Path(one.source.path).stem
     found = [(re.sub(r"\W+", "_", f"{spec}-{name}"), execution) for name, execution in executions]
     if found and settings.itf is not None:
-        from accordant.describe.counterexamples.itf import itf_trace
-
         for stem, execution in found:
             path = settings.itf / f"{stem}.itf.json"
             if (free := schedule_path(path, ITF)) != path:
@@ -31,11 +34,6 @@ def save_executions(
             write_file(free, json.dumps(itf_trace(one.model, execution, one.source.path)) + "\n")
     if not found or settings.save_executions is None:
         return
-    from accordant_runtime.schedule import dumps
-
-    from accordant.pipeline.files.modules import module_of
-    from accordant.pipeline.simulation.schedules import schedule_of
-
     module = module_of(one.protocol)
     for stem, execution in found:
         schedule = schedule_of(one.model, execution.trace, module)

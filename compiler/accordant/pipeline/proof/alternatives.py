@@ -8,6 +8,7 @@ from msgspec.structs import replace
 from accordant.modelcheck.confirm import confirmed
 from accordant.report.text.plurals import plural
 from accordant.verdict import Finding, PropertyResult, Reachable, Report
+lazy from accordant.modelcheck.alternatives import other_kinds
 
 
 def with_others(report: Report, count: int, work: float, progress: Callable[[str], None]) -> Report:
@@ -25,8 +26,6 @@ def with_others(report: Report, count: int, work: float, progress: Callable[[str
     for result in report.properties:
         name = result.property.name
         if name in wanted and isinstance(result.execution, Reachable):
-            from accordant.modelcheck.alternatives import other_kinds
-
             progress(f"searching for further counterexamples to {name}")
             found = tuple(islice(other_kinds(report.model, result.execution, work), count - 1))
             if len(found) < count - 1:

@@ -54,6 +54,7 @@ from accordant.verdict import (
     Report,
     ScenarioResult,
 )
+lazy from accordant.modelcheck.scenarios.check import decide, shown
 
 _VACUITY = "checking for vacuity"
 
@@ -132,8 +133,6 @@ class _Verification:
         """The verdicts on the scenarios, and on those that lead to what breaks a property."""
         if not self.model.scenarios:
             return ()
-        from accordant.modelcheck.scenarios.check import decide
-
         found, only = [], self.options.only
         unproved = self.options.search and unproved_in(self.induction.answered.values())
         known = {result.scenario.name: result for result in self.known.scenarios}
@@ -160,8 +159,6 @@ class _Verification:
         """Return the actions that scenarios have shown to be possible."""
         if not self.scenarios:
             return frozenset()
-        from accordant.modelcheck.scenarios.check import shown
-
         return shown(self.model, self.scenarios)
 
     def report(self, abstract: Model | None = None) -> Report | Obstacle:

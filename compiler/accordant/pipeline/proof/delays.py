@@ -10,14 +10,13 @@ from accordant.frontend import Compiled
 from accordant.model.system import TimedOut
 from accordant.pipeline.proof.time_limit import out_of_time
 from accordant.verdict import Report
+lazy from accordant.pipeline.proof.delay_conflicts import contradictions
 
 
 def with_delays(report: Report, one: Compiled, cache: Cache | None) -> Report:
     """Return the report with what the delays of the spec contradict, if it rests on assumptions."""
     if not any(isinstance(a.trigger, TimedOut) and a.assumed for a in one.model.actions):
         return report
-    from accordant.pipeline.proof.delay_conflicts import contradictions
-
     enter_phase(1, 1, "checking the delays against the assumptions")
     start = time.monotonic()
     try:

@@ -13,7 +13,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
 from math import inf
-from typing import Final, TypeAlias
+from typing import Final
 
 from msgspec.structs import replace
 
@@ -30,9 +30,9 @@ from accordant.modelcheck.instances.solved_sizes import Need
 from accordant.pipeline.proof.unrun_code import UnrunCode
 from accordant.verdict import Cause, Possible, Reachable, Unknown
 
-_Verdict: TypeAlias = Possible | Reachable | Unknown
+type _Verdict = Possible | Reachable | Unknown
 
-Check: TypeAlias = Callable[[Mapping[str, int], Sequence[int], float], _Verdict]
+type Check = Callable[[Mapping[str, int], Sequence[int], float], _Verdict]
 """Decides the claim with some sizes and further integers, and with at most so much work."""
 
 _BRANCH_WORK: Final = 10.0

@@ -24,6 +24,7 @@ from accordant.verdict import (
     Report,
     Result,
 )
+lazy from accordant.inference.quorum_facts import further_facts, missing_facts
 
 _FACT_SECONDS = 30.0
 """Seconds at most for finding out which quorum facts a proof lacks."""
@@ -127,8 +128,6 @@ def missing_facts_of(
     seconds = min(_FACT_SECONDS, time_left() / 2)
     if not lacking or report.status == "refuted" or seconds < LEAST_SECONDS:
         return ()
-    from accordant.inference.quorum_facts import further_facts, missing_facts
-
     enter_phase(0, 1, "looking for missing facts about quorums")
     usual = [found.declaration for found in missing_facts(one.model, options.cache)]
     only = tuple({result.obligation.name: None for result in lacking})

@@ -21,6 +21,7 @@ from accordant.prove.counterexample import Context, CounterexampleFinder
 from accordant.prove.observer import Progress
 from accordant.prove.options import VerifyOptions
 from accordant.verdict import Counterexample, Obligation, ObligationResult, Refuted, Report
+lazy from accordant.inference.sampled_facts import Sampled
 
 _ATTEMPTS = 6
 """The work suffices for at least so many attempts."""
@@ -50,8 +51,6 @@ def with_likely_step(report: Report, options: VerifyOptions, progress: Progress)
     def improve() -> None:
         likely = [*report.inferred.likely]
         if not report.inferred.reason and has_integers(attempt.model):
-            from accordant.inference.sampled_facts import Sampled
-
             facts = Sampled(attempt.model, options.seed).facts
             likely += (Property("invariant", "a sampled fact", formula) for formula in facts)
         symbols = {*attempt.model.symbols}

@@ -3,9 +3,9 @@
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 from functools import partial
-from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
+lazy from accordant_common.workers.pool import WorkerPool
 
 from accordant.cache import Cache, default_directory
 from accordant.deadline import OutOfTime, limited, time_left
@@ -22,9 +22,10 @@ from accordant.prove.observer import Progress
 from accordant.prove.options import VerifyOptions
 from accordant.stopwatch import proof_seconds, timed
 from accordant.verdict import Possible, Report, Unknown
-
-if TYPE_CHECKING:
-    from accordant_common.workers.pool import WorkerPool
+lazy from accordant.pipeline.proof.alternatives import with_others
+lazy from accordant.pipeline.proof.excluding_lemma import with_excluding_lemma
+lazy from accordant.pipeline.proof.failing_step import with_likely_step
+lazy from accordant.prove.profile import profile
 
 _PROFILE_SECONDS = 20.0
 """How long proving the slowest obligations again may take, however little time is left."""
@@ -41,13 +42,9 @@ def finished(
     policy = options.policy
     policy.save(searched_in_vain=options.search and time_left() > 0 and not report.executions)
     if report.status in ("not inductive", "unknown") and policy.plausible_step_work > 0:
-        from accordant.pipeline.proof.failing_step import with_likely_step
-
         with timed("choosing a failing step"):
             report = with_likely_step(report, options, progress)
     if report.status == "not inductive":
-        from accordant.pipeline.proof.excluding_lemma import with_excluding_lemma
-
         with timed("choosing a failing step"):
             report = with_excluding_lemma(report, options.seed)
     if not options.only or report.rests_on:
@@ -122,8 +119,6 @@ def with_more(
 ) -> Report:
     """Return the report with a profile and further counterexamples, if they are asked for."""
     if settings.profile:
-        from accordant.prove.profile import profile
-
         progress("profiling the slowest obligations")
         results = (
             replace(one, seconds=max(one.seconds, proof_seconds(one.obligation.key)))
@@ -143,8 +138,6 @@ def with_more(
             )
             report = replace(report, profile=limited(left, again))
     if settings.counterexamples > 1:
-        from accordant.pipeline.proof.alternatives import with_others
-
         left = max(0.0, options.timeout - report.seconds)
         try:
             others = partial(

@@ -16,7 +16,7 @@ from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence, Set
 from dataclasses import replace
 from functools import cached_property, partial
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import Final, NamedTuple
 
 from msgspec import structs
 
@@ -62,10 +62,9 @@ from accordant.verdict import (
     Verdict,
     has_cause,
 )
-
-if TYPE_CHECKING:
-    from accordant.modelcheck.portfolio import Search
-    from accordant.prove.counterexample import CounterexampleFinder
+lazy from accordant.modelcheck.instances.needs import counterexample_sizes
+lazy from accordant.modelcheck.portfolio import Search, SearchOptions
+lazy from accordant.prove.counterexample import Context, CounterexampleFinder
 
 _Found = dict[int, Verdict]
 
@@ -193,9 +192,6 @@ class Induction:
     @cached_property
     def search(self) -> Search:
         """What looks for executions. The sizes of the failing steps are a hint."""
-        from accordant.modelcheck.instances.needs import counterexample_sizes
-        from accordant.modelcheck.portfolio import Search, SearchOptions
-
         hints = counterexample_sizes(self.model, self.answered.values())
         options = SearchOptions(seed=self.options.seed, unsearched=self.policy.unsearched)
         return Search(self.model, options, hints, self.findings.search)
@@ -623,8 +619,6 @@ class Induction:
     def _finder_with(self, lemmas: tuple[Property, ...]) -> CounterexampleFinder:
         """Return what looks for counterexamples that satisfy some more invariants."""
         if lemmas not in self._finders:
-            from accordant.prove.counterexample import Context, CounterexampleFinder  # loads Z3
-
             given = (*self.model.properties, *lemmas)
             model = structs.replace(self.model, properties=given) if lemmas else self.model
             context = Context(model, given, self.axioms)

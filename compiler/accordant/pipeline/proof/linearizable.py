@@ -10,7 +10,6 @@ import time
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
-from typing import TypeAlias
 
 from msgspec.structs import replace
 
@@ -30,8 +29,15 @@ from accordant.verdict import (
     ScenarioResult,
     Unknown,
 )
+lazy from accordant.finite.domains.integers import with_integers
+lazy from accordant.modelcheck.instances.handler_sizes import HandlerSizes
+lazy from accordant.modelcheck.linearizability.check import decide, decide_scenario
+lazy from accordant.modelcheck.portfolio import Search
+lazy from accordant.pipeline.proof.exercised import exercised, unexercised
+lazy from accordant.pipeline.proof.liveness_claims import failures
+lazy from accordant.pipeline.proof.unrun_code import UnrunCode
 
-Verifier: TypeAlias = Callable[[Model, VerifyOptions, Observer], Report]
+type Verifier = Callable[[Model, VerifyOptions, Observer], Report]
 
 _SHARE = 2.0
 """Model checking may take so many times the work of a search, as for liveness."""
@@ -61,8 +67,6 @@ def with_objects(
     report = verified(rest)
     shown = []
     for scenario in scenarios:
-        from accordant.modelcheck.linearizability.check import decide_scenario
-
         progress(0, 1, f"checking scenario {scenario.name}")
         claim, result = by_name[str(scenario.expectation)], None
         with suppress(OutOfTime):
@@ -141,13 +145,6 @@ def _result(
         return LinearizabilityResult(claim, None, marks)
     if found is not None:
         return LinearizabilityResult(claim, replace(found, name=claim.name), marks)
-    from accordant.finite.domains.integers import with_integers
-    from accordant.modelcheck.instances.handler_sizes import HandlerSizes
-    from accordant.modelcheck.linearizability.check import decide
-    from accordant.pipeline.proof.exercised import exercised, unexercised
-    from accordant.pipeline.proof.liveness_claims import failures
-    from accordant.pipeline.proof.unrun_code import UnrunCode
-
     progress(0, 1, f"checking linearizability of {claim.name}")
     if marks is not None and marks.execution is None:
         marks = _searched(model, marks, options.search_seconds / 4)
@@ -176,8 +173,6 @@ def _result(
 
 def _searched(model: Model, marks: PropertyResult, work: float) -> PropertyResult:
     """Return the result with an execution that violates the marks, if one is found."""
-    from accordant.modelcheck.portfolio import Search
-
     with suppress(OutOfTime):
         search = Search(model.with_marks)
         found = limited(None, lambda: search.find_violation(marks.property.name, work))

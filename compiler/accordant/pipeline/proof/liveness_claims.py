@@ -4,7 +4,6 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, suppress
 from functools import cached_property, partial
 from math import inf
-from typing import TYPE_CHECKING, TypeVar
 
 from msgspec import structs
 
@@ -40,14 +39,18 @@ from accordant.verdict import (
     Reachable,
     Unknown,
 )
-
-if TYPE_CHECKING:
-    from accordant.pipeline.proof.concrete_refutation import ConcreteRefutation
-    from accordant.pipeline.proof.liveness_proof import Tools
-    from accordant.pipeline.proof.raising_code import LeftOut
-    from accordant.pipeline.proof.usual_proof import UsualProof
-
-_Checked = TypeVar("_Checked", PossibilityResult, EventualityResult)
+lazy from accordant.model.liveness.found_steps import without_outlines
+lazy from accordant.modelcheck.instances.thresholds import beyond_thresholds
+lazy from accordant.modelcheck.liveness.probe import Probe
+lazy from accordant.pipeline.checks.found_proofs import checker_decides
+lazy from accordant.pipeline.proof.concrete_refutation import ConcreteRefutation
+lazy from accordant.pipeline.proof.exercised import exercised, unexercised
+lazy from accordant.pipeline.proof.liveness_proof import Tools, prove
+lazy from accordant.pipeline.proof.raising_code import LeftOut
+lazy from accordant.pipeline.proof.rising_values import refutation
+lazy from accordant.pipeline.proof.unrun_code import UnrunCode
+lazy from accordant.pipeline.proof.usual_proof import UsualProof
+lazy from accordant.pipeline.sizes import instance_sizes
 
 FIRST_CHECK = 10.0
 """The most work for a scenario or a liveness claim while the search or inference is to come."""
@@ -162,8 +165,6 @@ class Liveness:
         """
         if not self._model.eventualities:
             return
-        from accordant.pipeline.proof.concrete_refutation import ConcreteRefutation
-
         refuted = [one.property.name for one in self._properties if one.status == "refuted"]
         missing = refuted or sorted(unproved_in(results))
         safe = is_whole and not unproved_in(results)
@@ -229,8 +230,6 @@ class Liveness:
             yield result
 
     def _short_look(self, claim: Eventuality) -> EventualityResult:
-        from accordant.pipeline.proof.concrete_refutation import ConcreteRefutation
-
         work, findings = min(self._most[0], _SHORT_LOOK), self._induction.findings
         concrete = ConcreteRefutation(findings, self._model, claim, self._options, work)
         with budget(_SHORT_SECONDS):
@@ -242,7 +241,6 @@ class Liveness:
     ) -> EventualityResult:
         """Model check a claim with so much work, and look for other counterexamples."""
         from accordant.modelcheck.liveness.eventually import decide
-        from accordant.pipeline.proof.rising_values import refutation
 
         check = partial(decide, paused=self._induction.findings.paused)
         checked = concrete.around(partial(self._checked, claim, check, work))
@@ -250,22 +248,16 @@ class Liveness:
             return refutation(self._model, claim, work) or checked
         return checked
 
-    def _checked(
+    def _checked[Checked: (PossibilityResult, EventualityResult)](
         self,
         claim: Eventuality | Possibility,
-        decide: Callable[..., _Checked],
+        decide: Callable[..., Checked],
         work: float,
-    ) -> _Checked:
+    ) -> Checked:
         """Model check a claim, also with the sizes that its code needs.
 
         Larger sizes are not advised if a short trial leaves it open too.
         """
-        from accordant.modelcheck.instances.thresholds import beyond_thresholds
-        from accordant.modelcheck.liveness.probe import Probe
-        from accordant.pipeline.proof.exercised import exercised, unexercised
-        from accordant.pipeline.proof.unrun_code import UnrunCode
-        from accordant.pipeline.sizes import instance_sizes
-
         seconds = self._most[1]
         end = Deadline(min(seconds, time_left())).after_work(work)
         proved = {one.property.name for one in self._properties if one.status == "proved"}
@@ -277,7 +269,7 @@ class Liveness:
             sizes: Mapping[str, int],
             integers: Sequence[int] = (),
             probe: Probe | None = None,
-        ) -> _Checked:
+        ) -> Checked:
             model = with_integers(self._model, integers)
             limits = most, self._options.cache, self._options.liveness_states
             with budget(end.seconds_left):
@@ -333,8 +325,6 @@ class Liveness:
     def _liveness_proof(
         self, claim: Eventuality, safe: bool, blamed: Sequence[str]
     ) -> LivenessProof:
-        from accordant.pipeline.proof.liveness_proof import prove
-
         quorums = self._unproved_quorums()
         if quorums or not safe:
             first, *others = names = tuple(dict.fromkeys(quorums or blamed or ["safety"]))
@@ -359,9 +349,6 @@ class Liveness:
         """
         if claim.proof or not self._model.calls or self._failures or self._unproved_quorums():
             return None
-        from accordant.model.liveness.found_steps import without_outlines
-        from accordant.pipeline.proof.usual_proof import UsualProof
-
         model = self._model
         if not safe:
             names = {assertion.name for assertion in assertions_of(model)}
@@ -378,8 +365,6 @@ class Liveness:
             proof = usual.proof(tools, () if has_helpers else self._induction.helpers, is_safe=safe)
         if proof is None or not self._options.is_rechecked:
             return proof
-        from accordant.pipeline.checks.found_proofs import checker_decides
-
         self._progress(0, 1, f"trying the proof checker on the proof of {claim.name}")
         if checker_decides(usual.model, claim.name, proof, self._options):
             return proof
@@ -396,7 +381,6 @@ class Liveness:
 
     def _tools(self, phase: str) -> Tools:
         """Begin a phase, and return how its obligations are solved."""
-        from accordant.pipeline.proof.liveness_proof import Tools
 
         def solved(work: Obligations, effort: Effort) -> list[Answer]:
             answers = self._induction.solve(work, effort, seconds=time_left())

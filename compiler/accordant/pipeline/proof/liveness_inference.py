@@ -15,6 +15,8 @@ from accordant.pipeline.proof.claims import VerifyOptions
 from accordant.pipeline.proof.stages.of_spec import prove_without_inference
 from accordant.prove.lemmas.declaration import Declaration, text_of
 from accordant.prove.quorums.facts import prove_facts, usable
+lazy from accordant.modelcheck.liveness.eventually import decide
+lazy from accordant.pipeline.proof.usual_proof import UsualProof
 
 _CHECK_WORK = 5.0
 """Seconds of model checking before the search, since a false claim has no proof."""
@@ -67,9 +69,6 @@ class _Attempt:
         return replace(whole, model=structs.replace(whole.model, scenarios=(), possibilities=()))
 
     def result(self) -> InferredProof:
-        from accordant.modelcheck.liveness.eventually import decide
-        from accordant.pipeline.proof.usual_proof import UsualProof
-
         model, claim, options = self._spec(self._one).model, self._claim, self._options
         with budget(time_left() / 4):
             if decide(model, claim, _CHECK_WORK, options.cache).status == "refuted":

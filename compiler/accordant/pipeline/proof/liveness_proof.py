@@ -43,6 +43,12 @@ from accordant.verdict import (
     Refuted,
     Unknown,
 )
+lazy from accordant.inference.derived.stating import is_guarded
+lazy from accordant.inference.derived.timers import timer_facts
+lazy from accordant.modelcheck.portfolio import Search
+lazy from accordant.modelcheck.untimed import with_arming
+lazy from accordant.pipeline.proof.liveness_additions import AdditionSearch
+lazy from accordant.prove.counterexample import Context, CounterexampleFinder
 
 _ADDITIONS_SHARE = 0.5  # of the time that is left, for choosing additions
 _COUNTEREXAMPLE_WORK = 10.0
@@ -125,8 +131,6 @@ def _with_additions(
         written = _Check(model, claim, Additions(), facts, tools, unproved)
     if (not written.unproved or not model.calls) and written.result.obligations:
         return written.result
-    from accordant.pipeline.proof.liveness_additions import AdditionSearch
-
     cache = tools.cache or RunCache(None)
     deadline = Deadline(_ADDITIONS_SHARE * time_left())
     search = AdditionSearch(model, claim, facts, cache, tools.seed, deadline)
@@ -149,8 +153,6 @@ def _unstated(model: Model, claim: Eventuality) -> tuple[Term, ...]:
     timers = (awaited - stated).intersection(timer.armed for timer in model.timers)
     if not (timers and model.tasks):
         return ()
-    from accordant.inference.derived.timers import timer_facts
-
     return tuple(fact for fact in timer_facts(model) if timers & symbols_of(fact))
 
 
@@ -280,8 +282,6 @@ def _can_be_evaluated(model: Model, claim: Eventuality) -> bool:
     """Whether a proof has the guards for integers that the evaluator needs, and the prover not."""
     if not has_computed_values(model):
         return True
-    from accordant.inference.derived.stating import is_guarded
-
     formulas = [exists(step.variables, step.formula) for step in claim.proof]
     formulas += (forall(claim.variables, s.formula) for s in claim.proof if s.kind == "inductive")
     computed = computed_sorts(model)
@@ -296,8 +296,6 @@ def _counterexample(
     *,
     shallow: bool = False,
 ) -> Refuted | None:
-    from accordant.prove.counterexample import Context, CounterexampleFinder
-
     alone = replace(problem, actions=() if obligation.action is None else (obligation.action,))
     finder = CounterexampleFinder(Context(alone, alone.properties, tuple(facts)))
     finder, found = finder.shallow() if shallow else finder, None
@@ -321,9 +319,6 @@ def _cases(claim: Eventuality) -> tuple[Term, ...]:
 
 def _occurs(model: Model, claim: Eventuality, formula: Term, deadline: Deadline) -> bool:
     """Whether a formula holds in some execution, in which only armed timers fire."""
-    from accordant.modelcheck.portfolio import Search
-    from accordant.modelcheck.untimed import with_arming
-
     armed = [timer.armed for timer in model.timers]
     timed = replace(
         model.without_instances,

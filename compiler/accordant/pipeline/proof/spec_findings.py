@@ -6,6 +6,7 @@ from accordant.frontend import Compiled
 from accordant.model.system import Eventuality, Model
 from accordant.prove.findings import Findings, StuckSearch
 from accordant.verdict import Key
+lazy from accordant.pipeline.proof.stuck_runs import StuckRuns
 
 
 def findings_of(spec: Compiled, suspects: frozenset[Key] = frozenset()) -> Findings:
@@ -14,8 +15,6 @@ def findings_of(spec: Compiled, suspects: frozenset[Key] = frozenset()) -> Findi
     def simulation(
         model: Model, claim: Eventuality, seed: int, sizes: Mapping[str, int]
     ) -> StuckSearch:
-        from accordant.pipeline.proof.stuck_runs import StuckRuns
-
         return StuckRuns(spec.protocol, model, claim, seed, sizes)
 
     return Findings(suspects=suspects, simulation=simulation)

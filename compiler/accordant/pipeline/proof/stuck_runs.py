@@ -9,7 +9,7 @@ from contextlib import suppress
 from dataclasses import replace
 from functools import cached_property
 from random import Random
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 from accordant_common.errors import AccordantError
 from accordant_runtime.constants import Constants, draw_cluster
@@ -30,9 +30,7 @@ from accordant.pipeline.files.modules import module_of
 from accordant.testing.liveness.hasty import HastyRun
 from accordant.testing.liveness.setbacks import Place, Setbacks
 from accordant.verdict import Reachable
-
-if TYPE_CHECKING:
-    from accordant.typecheck.tree import checked
+lazy from accordant.typecheck.tree import checked
 
 _RANDOM_STEPS: Final = (0, 0, 0, 0, 0, 0, 15, 40)
 """A seed begins with so many steps of the simulator's usual runs, which find races."""

@@ -4,7 +4,6 @@ import re
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import replace
-from typing import TYPE_CHECKING
 
 from msgspec import structs
 
@@ -45,9 +44,8 @@ from accordant.verdict import (
     Unknown,
     report_so_far,
 )
-
-if TYPE_CHECKING:
-    from accordant.inference.find import Found
+lazy from accordant.inference.find import Found
+lazy from accordant.modelcheck.portfolio import Search, SearchOptions
 
 _LEMMA_WORK = 2.5
 """The work for a counterexample to a lemma, before it is suggested."""
@@ -165,8 +163,6 @@ def worth_stating(one: Compiled, found: Found, seed: int, progress: Progress) ->
     Each says more than the claims, and a search does not refute it. Without the time to see that, a
     lemma is not offered.
     """
-    from accordant.modelcheck.portfolio import Search, SearchOptions
-
     found = replace(found, nearly=_for_users(one, found))
     if not found.nearly:
         return found

@@ -7,7 +7,6 @@ Needed by `ROWS` in tests/features/liveness_proofs/test_usual_argument.py.
 
 from collections.abc import Collection, Sequence
 from functools import cached_property
-from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
@@ -25,9 +24,10 @@ from accordant.model.term import conjunction
 from accordant.pipeline.proof.liveness_proof import Tools, prove_as_it_is
 from accordant.prove.hypotheses.used_assumptions import work_of
 from accordant.verdict import Gap, LivenessProof, OutlineStep, Proved
-
-if TYPE_CHECKING:
-    from accordant.inference.liveness.usual.search import Argument
+lazy from accordant.inference.liveness.usual.gap import gap_of
+lazy from accordant.inference.liveness.usual.oracle import Failure
+lazy from accordant.inference.liveness.usual.outline import StepPrinter, found_step
+lazy from accordant.inference.liveness.usual.search import Argument, Search
 
 _SEARCH_SHARE = 0.5
 """Of the time that is left, so much may go into the search."""
@@ -76,8 +76,6 @@ class UsualProof:
     def search(self) -> Argument | None:
         """Return the steps of a proof or of an outline, unless the claim is about no queue."""
         if self._argument is None and self._queue is not None:
-            from accordant.inference.liveness.usual.search import Search
-
             deadline = Deadline(_SEARCH_SHARE * time_left()).after_work(self._work)
             search = Search(
                 self._model, self._claim, self._facts, self._tables, self._queue, deadline
@@ -107,8 +105,6 @@ class UsualProof:
         argument = self.search()
         if argument is None or not argument.is_complete:
             return None
-        from accordant.inference.liveness.usual.outline import found_step
-
         try:
             steps = tuple(found_step(guess, self._tables) for guess in argument.steps)
             with_found_steps(self._model, self._claim, steps)
@@ -139,8 +135,6 @@ class UsualProof:
 
     def _note_failure(self, argument: Argument, proof: LivenessProof) -> None:
         """Mark the step that the prover does not confirm."""
-        from accordant.inference.liveness.usual.oracle import Failure
-
         self._argument = argument._replace(is_complete=False)
         failed = None if proof.reason else proof.failed  # the time limit refutes no step
         for number, guess in enumerate(argument.steps, 1):
@@ -153,8 +147,6 @@ class UsualProof:
         """The steps that a user would write, as far as the search has come."""
         if (argument := self._argument) is None:
             return ()
-        from accordant.inference.liveness.usual.outline import StepPrinter
-
         printer = StepPrinter(self._model, self._claim, self._tables)
         steps = []
         for guess in argument.steps:
@@ -170,6 +162,4 @@ class UsualProof:
         """Where the outline shows no progress, unless the search was stopped."""
         if self._argument is None or self._argument.case is None or self._queue is None:
             return None
-        from accordant.inference.liveness.usual.gap import gap_of
-
         return gap_of(self._model, self._claim, self._tables, self._queue, self._argument.case)

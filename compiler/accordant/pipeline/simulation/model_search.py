@@ -20,6 +20,8 @@ from accordant_runtime.simulation.shrink import Shrunk
 from accordant.conformance import Monitor, Violation
 from accordant.model.system import Model
 from accordant.testing.campaign import CampaignResult, Plan, Reproduced
+lazy from accordant.modelcheck.explicit.exhaustive import ExploreOptions, explore
+lazy from accordant.pipeline.simulation.schedules import schedule_of
 
 _SHORTER: Final = 3.0
 """Seconds for a shorter way."""
@@ -56,9 +58,6 @@ def _found(
     module: Module, model: Model, plan: Plan, claims: Collection[str], seconds: float
 ) -> tuple[Violation, Schedule] | None:
     """Return what breaks one of the claims in a cluster of the plan, as the code has taken it."""
-    from accordant.modelcheck.explicit.exhaustive import ExploreOptions, explore
-    from accordant.pipeline.simulation.schedules import schedule_of
-
     if plan.constants or plan.faults != PRESETS["default"] or not claims:
         return None  # an execution may have other constants, and any faults
     cluster = make_cluster(module, plan.sizes)

@@ -43,6 +43,8 @@ from accordant.testing.model_based.cast import TIMEOUT, Cast, Player, with_small
 from accordant.testing.model_based.directed import Directed, directed
 from accordant.testing.model_based.monitor import PlayedMonitor
 from accordant.verdict import Reachable, Trace
+lazy from accordant.modelcheck.explicit.exhaustive import ExploreOptions, explore
+lazy from accordant.modelcheck.scenarios.check import decide
 
 _SCENARIO_SECONDS: Final = 5.0
 _COUNTEREXAMPLE_SECONDS: Final = 5.0
@@ -211,9 +213,6 @@ class ModelBasedTest:
 
         They have their own constants and faults, so a plan that restricts these has none.
         """
-        from accordant.modelcheck.explicit.exhaustive import ExploreOptions, explore
-        from accordant.modelcheck.scenarios.check import decide
-
         model, module = self._model, self._cast.generated
         if plan.constants or not plan.faults.crash_interval:
             return

@@ -6,7 +6,6 @@ from contextlib import ExitStack, suppress
 from functools import partial
 from itertools import islice
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from accordant_runtime.codec import Json
 from accordant_runtime.contract import Module, NodeId
@@ -51,9 +50,12 @@ from accordant.testing.campaign import (
 )
 from accordant.testing.liveness.seeds import undecided
 from accordant.testing.model_based.connection import PlayError
-
-if TYPE_CHECKING:
-    from accordant.pipeline.upgrades.mixed_versions import Mixed
+lazy from accordant.modelcheck.instances.random_constants import fitting
+lazy from accordant.pipeline.simulation.maelstrom import maelstrom
+lazy from accordant.pipeline.simulation.model_search import missed, shortened
+lazy from accordant.pipeline.simulation.play import ModelBasedTest
+lazy from accordant.pipeline.simulation.schedules import constants_of as encoded
+lazy from accordant.pipeline.upgrades.mixed_versions import Mixed, for_simulation, upgrade_of
 
 _STEPS = 200
 """Those of most seeds, unless the options say otherwise."""
@@ -72,8 +74,6 @@ def simulate(given: Path, settings: SimulateSettings, call: Call) -> runs.Run:
 
     def work() -> runs.Run:
         if settings.maelstrom:
-            from accordant.pipeline.simulation.maelstrom import maelstrom
-
             return maelstrom(path, settings, call)
         return _simulate(path, settings, call, files)
 
@@ -113,8 +113,6 @@ def _simulate(path: Path, settings: SimulateSettings, call: Call, files: ExitSta
             if settings.on_demand or replay is not None:
                 one = demanding(one, dict(one.model.on_demand))
     if settings.play is not None:
-        from accordant.pipeline.simulation.play import ModelBasedTest
-
         assert one is not None
         test = ModelBasedTest(call, code, path, one.model, settings.play, settings)
         if replay is not None:
@@ -175,8 +173,6 @@ def _mixed(
     replay: Path | Schedule | None,
 ) -> Mixed:
     """Return the module that runs the versions `old` and the module or spec at `path`."""
-    from accordant.pipeline.upgrades.mixed_versions import for_simulation, upgrade_of
-
     if path.suffix == ".accord":
         return for_simulation(upgrade_of(compile_file(path), old, mode), None, replay)
     built = load(path)
@@ -204,8 +200,6 @@ def _broken(
     module: Module, model: Model | None, plan: Plan, result: CampaignResult
 ) -> Failure | None:
     """Return the first violation with the shortest way to it that is soon found."""
-    from accordant.pipeline.simulation.model_search import missed, shortened
-
     found = result.first
     if found is None:
         reproduced = None if model is None else missed(module, model, plan, result)
@@ -235,9 +229,6 @@ def _choices(
     module: Module, model: Model, sizes: Mapping[str, int]
 ) -> tuple[dict[NodeId, dict[str, Json]], ...]:
     """Return constants of which the spec's assumptions hold, if these speak of constants."""
-    from accordant.modelcheck.instances.random_constants import fitting
-    from accordant.pipeline.simulation.schedules import constants_of as encoded
-
     cluster = make_cluster(module, sizes)
     members = by_role(module, cluster)
     totals = {role: len(ids) for role, ids in members.items()}

@@ -7,9 +7,9 @@ from contextlib import contextmanager, suppress
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from msgspec import structs
+lazy from accordant_common.workers.pool import WorkerPool
 
 from accordant.deadline import OutOfTime, budget, limited, time_left
 from accordant.describe.counterexamples.upgrade import labels, upgrade_execution
@@ -40,9 +40,6 @@ from accordant.upgrade import Incompatible, check_compatible, compose
 from accordant.upgrade.deployment import limits, migrates_services, shared_services
 from accordant.upgrade.review import changes
 from accordant.verdict import Reachable, Report
-
-if TYPE_CHECKING:
-    from accordant_common.workers.pool import WorkerPool
 
 Stages = Callable[[Compiled, VerifyOptions, Observer, float], Report]
 

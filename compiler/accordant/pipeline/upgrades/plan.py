@@ -5,6 +5,8 @@ from difflib import get_close_matches
 from itertools import pairwise
 from pathlib import Path
 
+lazy from accordant_runtime.load import load
+
 from accordant.diagnostics import Code, Diagnostic, Diagnostics, SpecError
 from accordant.errors import UsageError
 from accordant.frontend import Compiled, compile_within, is_built_from
@@ -92,8 +94,6 @@ def _compiled(path: Path, seconds: float) -> Compiled:
     """Compile a spec, or the spec that a module was built from."""
     if path.suffix != ".py":
         return compile_within(path, seconds)
-    from accordant_runtime.load import load
-
     module = load(path)
     place = path.parent / module.SPEC
     one = compile_within(place, seconds) if place.is_file() else None

@@ -10,6 +10,8 @@ from accordant.frontend import Compiled
 from accordant.pipeline.upgrades.plan import Plan
 from accordant.typecheck.tree import checked
 from accordant.typecheck.tree.types import Type
+lazy from accordant.upgrade import migrations
+lazy from accordant.upgrade.handlers import canonical
 
 
 def previous(
@@ -22,8 +24,6 @@ def previous(
     earlier: tuple[str, ...] = (),
 ) -> Previous:
     """Return the entry of `UPGRADES` for the upgrade from `old` to `new`."""
-    from accordant.upgrade import migrations
-
     found = migrations(old, new)
     moves = {
         direction: {
@@ -76,8 +76,6 @@ def _only_adds(versions: Sequence[Compiled]) -> bool:
     does more to a service than to add variables. The proof also has the assumptions of all
     versions, and only those of the first and the last are checked when a node starts.
     """
-    from accordant.upgrade import migrations
-
     protocols = [one.protocol for one in versions]
     if any(one.messages for one in protocols):
         return False
@@ -105,8 +103,6 @@ def _only_adds(versions: Sequence[Compiled]) -> bool:
 
 def _assumed(protocol: checked.Protocol) -> list[object]:
     """Return what a version assumes of parameters, constants and the sizes of roles."""
-    from accordant.upgrade.handlers import canonical
-
     parts = (
         *(one.assumption for one in protocol.parameters if one.assumption is not None),
         *protocol.assumptions,

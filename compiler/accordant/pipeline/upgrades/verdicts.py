@@ -2,7 +2,7 @@
 
 from collections.abc import Iterator
 from dataclasses import dataclass, field, replace
-from typing import Literal, TypeAlias
+from typing import Literal
 
 from accordant.describe.counterexamples.upgrade import claim_title, unproved_obligation
 from accordant.describe.proofs.infer import unfinished_notes
@@ -13,7 +13,7 @@ from accordant.pipeline.proof.stages.of_upgrade import Attempt, row_uses
 from accordant.pipeline.upgrades.plan import Plan
 from accordant.verdict import Reachable, Report, Status
 
-UpgradeStatus: TypeAlias = Literal["safe to roll", "safe after a full stop"]
+UpgradeStatus = Literal["safe to roll", "safe after a full stop"]
 
 
 @dataclass

@@ -8,15 +8,13 @@ whether a proof counts. `quick_round` has the quick form with a budget and a mem
 from collections.abc import Set
 from enum import Enum, auto
 from math import inf
-from typing import TYPE_CHECKING, Final, TypeVar
+from typing import Final
 
 from accordant.prove.effort.stopped_checks import cut_short
-
-if TYPE_CHECKING:
-    from accordant.prove.counterexample import CounterexampleFinder
-    from accordant.prove.solvers.light import Light
-    from accordant.prove.theory import Effort, Failures
-    from accordant.verdict import Counterexample, Key, Obligation, Unknown
+lazy from accordant.prove.counterexample import CounterexampleFinder
+lazy from accordant.prove.solvers.light import Light
+lazy from accordant.prove.theory import Effort, Failures
+lazy from accordant.verdict import Counterexample, Key, Obligation, Unknown
 
 QUICK_PATIENCE: Final = 2.5
 """The work that failed attempts may take in a quick upgrade, or while lemmas are selected."""
@@ -38,8 +36,6 @@ search follows."""
 
 _SHORT_SEARCH: Final = 2.0
 """The work of that other search."""
-
-_Verdict = TypeVar("_Verdict")
 
 
 class Until(Enum):
@@ -85,7 +81,7 @@ class Policy:
     liveness_if_unproved = inf
     """The work for a liveness claim if safety is not proved, so that the report fails anyway."""
 
-    def stopped(self, verdict: _Verdict, name: str) -> _Verdict | Unknown:
+    def stopped[Verdict](self, verdict: Verdict, name: str) -> Verdict | Unknown:
         """Return the verdict on a check of instances, which says if this policy has stopped it."""
         return verdict
 
@@ -211,7 +207,7 @@ class Quick(Policy):
         """Only a small spec gets one."""
         return min(most, _SHORT_SEARCH) if both <= _LARGE_SEARCH else 0.0
 
-    def stopped(self, verdict: _Verdict, name: str) -> _Verdict | Unknown:
+    def stopped[Verdict](self, verdict: Verdict, name: str) -> Verdict | Unknown:
         """See `Policy`."""
         return cut_short(verdict, name, "stopped by --quick")
 

@@ -17,7 +17,7 @@ are hints: they can leave an obligation undecided, and never decide one. A full 
 from collections.abc import Set
 from functools import cached_property
 from math import inf
-from typing import TYPE_CHECKING, Final, TypeVar
+from typing import Final
 
 from msgspec import Struct
 
@@ -26,11 +26,9 @@ from accordant.deadline import meter
 from accordant.prove.effort.policy import Quick
 from accordant.prove.theory import Effort, Failures
 from accordant.verdict import Counterexample, Key, Obligation
-
-if TYPE_CHECKING:
-    from accordant.prove.counterexample import CounterexampleFinder
-    from accordant.prove.effort.known_steps import KnownSteps
-    from accordant.prove.solvers.light import Light
+lazy from accordant.prove.counterexample import CounterexampleFinder
+lazy from accordant.prove.effort.known_steps import KnownSteps
+lazy from accordant.prove.solvers.light import Light
 
 _PATIENCE: Final = 1.0
 _CONTINUED: Final = 0.5
@@ -57,8 +55,6 @@ _HURRIED_REPROOFS: Final = 0.3
 _KEPT_QUERIES: Final = 5000
 _KEPT_TASKS: Final = 300
 """How many of the latest failures are stored."""
-
-_Value = TypeVar("_Value")
 
 
 class _Record(Struct):
@@ -207,8 +203,6 @@ class QuickRound(Quick):
 
     @cached_property
     def _known_steps(self) -> KnownSteps:
-        from accordant.prove.effort.known_steps import KnownSteps  # loads the solvers
-
         return KnownSteps(self._cache)
 
     # --- the memory ---------------------------------------------------------------------------
@@ -249,5 +243,5 @@ class QuickRound(Quick):
         self._cache.put(self._key, record)
 
 
-def _latest(entries: dict[str, _Value], count: int) -> dict[str, _Value]:
+def _latest[Value](entries: dict[str, Value], count: int) -> dict[str, Value]:
     return dict([(key, value) for key, value in entries.items() if value][-count:])

@@ -1,6 +1,6 @@
 """What is said and advised of a check of finite instances that has stopped without a verdict."""
 
-from typing import Final, TypeVar
+from typing import Final
 
 from msgspec.structs import replace
 
@@ -12,10 +12,8 @@ AFTER_FIRST_LOOK: Final = "stopped after a first look"
 LONG_LOOK: Final = "--search", "60"
 """The options with which a claim is model checked at length, although its proof fails."""
 
-_Verdict = TypeVar("_Verdict")
 
-
-def cut_short(verdict: _Verdict, name: str, why: str) -> _Verdict | Unknown:
+def cut_short[Verdict](verdict: Verdict, name: str, why: str) -> Verdict | Unknown:
     """Return the verdict on a claim that was given less than the usual work, and `why`.
 
     If that work did not suffice, the next run is the usual one. A smaller instance is not advised:
@@ -30,7 +28,7 @@ def cut_short(verdict: _Verdict, name: str, why: str) -> _Verdict | Unknown:
     return replace(stopped, reason=reason, cause=Cause.STOPPED_EARLY)
 
 
-def after_failed_step(verdict: _Verdict) -> _Verdict | Unknown:
+def after_failed_step[Verdict](verdict: Verdict) -> Verdict | Unknown:
     """Return the verdict of the short model check that follows a failing step of a proof."""
     if not isinstance(verdict, Unknown):
         return verdict

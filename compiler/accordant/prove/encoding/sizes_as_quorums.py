@@ -15,9 +15,10 @@ value for that parameter, each formula again keeps its value, so the action only
 
 from collections.abc import Iterator, Set
 from itertools import product
-from typing import Literal, TypeAlias
+from typing import Literal
 
 from msgspec.structs import replace
+lazy import z3
 
 from accordant.model import system
 from accordant.model.formulas.forms import rebuild
@@ -50,8 +51,9 @@ from accordant.model.term import (
     subterms,
 )
 from accordant.verdict import FactProved
+lazy from accordant.prove.quorums.counting import Counting, Unsupported
 
-_Reading: TypeAlias = Literal["same", "opposite", "stronger"]
+type _Reading = Literal["same", "opposite", "stronger"]
 """What a comparison is to the test for a quorum."""
 
 
@@ -98,10 +100,6 @@ def size_tests(model: Model) -> Iterator[tuple[Var, Term, Condition]]:
 
 def is_quorum(model: Model, quorum: QuorumLayout, threshold: Condition) -> bool:
     """Whether it is proved that a set includes a quorum exactly if it meets a threshold."""
-    import z3
-
-    from accordant.prove.quorums.counting import Counting, Unsupported
-
     if quorum.met is not None or quorum.base is not None:
         return False
     try:

@@ -29,7 +29,7 @@ from enum import IntEnum
 from functools import lru_cache, reduce
 from itertools import chain, combinations, count, islice, permutations, product
 from math import prod
-from typing import Final, TypeAlias
+from typing import Final
 
 from accordant.model.formulas.compared_sums import (
     factors,
@@ -91,10 +91,10 @@ class Depth(IntEnum):
     """One sum against two others."""
 
 
-Combination: TypeAlias = tuple[tuple[int, Sum], ...]
+type Combination = tuple[tuple[int, Sum], ...]
 """Sums over the same sorts, each with its factor."""
 
-_Box: TypeAlias = list[list[Term]]
+type _Box = list[list[Term]]
 """Terms for each variable of a sum."""
 
 _KEYS: Final = 36
@@ -542,7 +542,7 @@ def _distance(one: Combination, other: Combination) -> tuple[int, int]:
 
 # --- keys of sums over pending messages -----------------------------------------------------------
 
-_Copy: TypeAlias = tuple[tuple[Sort, Term | None], ...]
+type _Copy = tuple[tuple[Sort, Term | None], ...]
 """The columns of a copy, ordered by sort: each with its value, if that is known."""
 
 

@@ -8,19 +8,16 @@ Needed by tests/inference/logs/terms.accord with its inferred invariants.
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
-from typing import TYPE_CHECKING, TypeAlias
 
 from msgspec import structs
 
 from accordant.finite.domains.integers import has_computed_values
 from accordant.model.history import has_histories
 from accordant.verdict import Obligation
+lazy from accordant.model.system import Model
+lazy from accordant.prove.obligations import Obligations
 
-if TYPE_CHECKING:
-    from accordant.model.system import Model
-    from accordant.prove.obligations import Obligations
-
-Advisor: TypeAlias = "Callable[[Model, Sequence[Obligation], float], Mapping[Obligation, set[str]]]"
+type Advisor = Callable[[Model, Sequence[Obligation], float], Mapping[Obligation, set[str]]]
 """Names, within some seconds, the properties that the proofs of some obligations probably need.
 One without an action is that its property follows from the invariants."""
 

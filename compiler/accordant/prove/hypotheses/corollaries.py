@@ -13,16 +13,13 @@ Needed by tests/prove/integers/counter.accord.
 
 from collections.abc import Callable, Sequence, Set
 from dataclasses import replace
-from typing import TYPE_CHECKING
 
 from accordant.model.history import has_histories
 from accordant.prove.goals import Goal
 from accordant.prove.obligations import Obligations, consequence
 from accordant.prove.solve import Answer
 from accordant.verdict import Proved
-
-if TYPE_CHECKING:
-    from accordant.prove.solvers.prover import Effort
+lazy from accordant.prove.solvers.prover import Effort
 
 
 class Corollaries:

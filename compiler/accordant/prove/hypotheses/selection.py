@@ -2,16 +2,16 @@
 
 from collections.abc import Iterator, Sequence
 from itertools import chain, combinations, islice
-from typing import Final, Literal, TypeAlias, assert_never
+from typing import Final, Literal, assert_never
 
 from accordant.model.term import Quantified, Term, subterms, symbols_of
 from accordant.prove.encoding.fragment import adds_no_cycle, alternations, functions
 from accordant.prove.goals import Hypothesis, Task
 from accordant.prove.theory import Theory
 
-Hypotheses: TypeAlias = tuple[Hypothesis, ...]
+type Hypotheses = tuple[Hypothesis, ...]
 
-Selection: TypeAlias = Literal[
+type Selection = Literal[
     "all",
     "cached",  # each core of an earlier proof of the same formulas
     "stratified",  # those that add no cycle to the alternation graph, nearest first

@@ -12,35 +12,31 @@ proves all candidates of an upgrade, `on_demand` the derived lemmas that cores a
 
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
-from typing import Generic, TypeVar
-
-_Claim = TypeVar("_Claim")
-_Goal = TypeVar("_Goal")
 
 
-class Fixpoint(ABC, Generic[_Claim, _Goal]):
+class Fixpoint[Claim, Goal](ABC):
     """Claims, their goals, and the cores of the goals' proofs so far."""
 
     @abstractmethod
-    def _goals_of(self, claim: _Claim) -> Iterable[_Goal]:
+    def _goals_of(self, claim: Claim) -> Iterable[Goal]:
         """Return the obligations of a claim."""
 
     @abstractmethod
-    def _core_of(self, goal: _Goal) -> Iterable[_Claim] | None:
+    def _core_of(self, goal: Goal) -> Iterable[Claim] | None:
         """Return the claims that the latest proof of a goal uses; None if it has no proof."""
 
     @abstractmethod
-    def _is_dropped(self, claim: _Claim) -> bool:
+    def _is_dropped(self, claim: Claim) -> bool:
         """Whether a claim may no longer be assumed."""
 
     @abstractmethod
-    def _give_up(self, claim: _Claim, goal: _Goal) -> None:
+    def _give_up(self, claim: Claim, goal: Goal) -> None:
         """Drop a candidate whose goal has failed, or note the failure of a required claim."""
 
     def _settle(
         self,
-        claims: Callable[[], Sequence[_Claim]],
-        attempt: Callable[[Sequence[_Claim]], Iterable[tuple[_Claim, _Goal]]],
+        claims: Callable[[], Sequence[Claim]],
+        attempt: Callable[[Sequence[Claim]], Iterable[tuple[Claim, Goal]]],
         is_stopped: Callable[[], bool] = lambda: False,
     ) -> bool:
         """Continue until no goal of the `claims`, which are those still needed, is open.
@@ -56,33 +52,33 @@ class Fixpoint(ABC, Generic[_Claim, _Goal]):
                 self._give_up(claim, goal)
         return False
 
-    def _is_done(self, goal: _Goal) -> bool:
+    def _is_done(self, goal: Goal) -> bool:
         """Whether a goal has a proof that uses no dropped claim."""
         core = self._core_of(goal)
         return core is not None and not any(map(self._is_dropped, core))
 
-    def _open_goals(self, claims: Iterable[_Claim]) -> Iterator[tuple[_Claim, _Goal]]:
+    def _open_goals(self, claims: Iterable[Claim]) -> Iterator[tuple[Claim, Goal]]:
         for claim in claims:
             yield from ((claim, goal) for goal in self._goals_of(claim) if not self._is_done(goal))
 
-    def _used(self, claim: _Claim) -> list[_Claim]:
+    def _used(self, claim: Claim) -> list[Claim]:
         done = filter(self._is_done, self._goals_of(claim))
         return [*dict.fromkeys(other for goal in done for other in self._core_of(goal) or ())]
 
-    def _needed_for(self, roots: Iterable[_Claim]) -> list[_Claim]:
+    def _needed_for(self, roots: Iterable[Claim]) -> list[Claim]:
         """Return the roots that are left, then the claims that their proofs use, and so on."""
         return reached((claim for claim in roots if not self._is_dropped(claim)), self._used)
 
     def _inductive(
-        self, claims: Iterable[_Claim], given: Collection[_Claim] = ()
-    ) -> dict[_Claim, list[_Claim]]:
+        self, claims: Iterable[Claim], given: Collection[Claim] = ()
+    ) -> dict[Claim, list[Claim]]:
         """Return the claims that are proved from each other and the `given`, with their uses."""
         done = (claim for claim in claims if all(map(self._is_done, self._goals_of(claim))))
         uses = {claim: self._used(claim) for claim in done}
         return {claim: uses[claim] for claim in self_supporting(uses, given)}
 
 
-def reached(roots: Iterable[_Claim], uses: Callable[[_Claim], Iterable[_Claim]]) -> list[_Claim]:
+def reached[Claim](roots: Iterable[Claim], uses: Callable[[Claim], Iterable[Claim]]) -> list[Claim]:
     """Return some claims, then those that they use, and so on."""
     order = [*roots]
     known = {*order}
@@ -93,9 +89,9 @@ def reached(roots: Iterable[_Claim], uses: Callable[[_Claim], Iterable[_Claim]])
     return order
 
 
-def self_supporting(
-    uses: Mapping[_Claim, Collection[_Claim]], given: Collection[_Claim] = ()
-) -> list[_Claim]:
+def self_supporting[Claim](
+    uses: Mapping[Claim, Collection[Claim]], given: Collection[Claim] = ()
+) -> list[Claim]:
     """Return the greatest subset of some claims that uses no others, except the `given` ones."""
     left = [*uses]
     while True:

@@ -24,7 +24,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence, Set
 from enum import IntEnum
 from functools import cached_property, partial
 from math import inf
-from typing import TYPE_CHECKING, Final, Literal, TypeAlias
+from typing import Final, Literal
 
 from accordant.cache import RunCache, key_of
 from accordant.deadline import Deadline, meter
@@ -40,24 +40,22 @@ from accordant.prove.options import VerifyOptions
 from accordant.prove.theory import Effort, Theory
 from accordant.stopwatch import note_proof
 from accordant.verdict import Key, Obligation
-
-if TYPE_CHECKING:
-    from accordant.prove.solvers.prover import Prover
+lazy from accordant.prove.solvers.prover import Prover
 
 Offers = Callable[[Obligation], Iterable[Set[str]]]
 """Gives the candidates for an obligation, in groups: the most reliable ones first."""
 
-Examine: TypeAlias = Callable[[Obligation, Set[str]], Set[str] | None]
+type Examine = Callable[[Obligation, Set[str]], Set[str] | None]
 """Looks for a step that breaks an obligation although some properties hold before it. It gives the
 candidates that are false in that state, or None if it has found no step."""
 
-Sample: TypeAlias = Callable[[Set[str]], Set[str]]
+type Sample = Callable[[Set[str]], Set[str]]
 """Gives those of some candidates that are false in a state that a short search reaches."""
 
-_Attempt: TypeAlias = Callable[[Set[str]], frozenset[str] | None]
+type _Attempt = Callable[[Set[str]], frozenset[str] | None]
 """Tries one goal with some candidates. It gives the names of what a proof uses, or None."""
 
-_Result: TypeAlias = frozenset[str] | Literal["fails", "open"]
+type _Result = frozenset[str] | Literal["fails", "open"]
 """The names of what a proof uses; or that no candidates help; or that a later pass must decide."""
 
 _MANY: Final = 100
@@ -657,8 +655,6 @@ class OnDemand(Fixpoint[str, Goal]):
 
     @cached_property
     def _prover(self) -> Prover:
-        from accordant.prove.solvers.prover import Prover  # loads Z3
-
         return Prover(Theory.of(self._work), self._seed)
 
     @cached_property

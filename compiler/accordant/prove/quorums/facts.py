@@ -24,6 +24,7 @@ from accordant.model.formulas.substitute import bound_variables
 from accordant.model.system import Axiom, Fact, Model, QuorumLayout
 from accordant.model.term import Sort, conjunction
 from accordant.verdict import Cause, FactProved, FactResult, Unknown
+lazy from accordant.prove.quorums.counting import Contradictory, Counting, Unsupported
 
 _FEW = 4
 """The bound on numbers of nodes and on parameters that are tried without a solver."""
@@ -71,8 +72,6 @@ def contradictory(model: Model) -> bool:
     """Whether no numbers of nodes meet what is assumed of the parameters."""
     if not model.assumptions or _has_small_solution(model):
         return False
-    from accordant.prove.quorums.counting import Contradictory, Counting
-
     try:
         Counting(model)
     except Contradictory:
@@ -106,8 +105,6 @@ def _decide(
     key = key_of(kind, name, fact, quorum, model)
     if cache is not None and cache.find(key, frozenset()) is not None:
         return FactResult(kind, name, FactProved(), span)
-    from accordant.prove.quorums.counting import Counting, Unsupported
-
     try:
         counting = Counting(model)
         if fact is not None and fact.formula is not None:

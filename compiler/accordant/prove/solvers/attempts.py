@@ -24,7 +24,7 @@ measures this, and `python -m benchmarks.prover --attempts` counts what each row
 
 from collections.abc import Iterator
 from functools import partial
-from typing import Final, Literal, NamedTuple, TypeAlias
+from typing import Final, Literal, NamedTuple
 
 from accordant.prove.encoding.collection_laws import Strength
 from accordant.prove.encoding.sum_lemmas import Depth
@@ -33,11 +33,11 @@ from accordant.prove.solvers.direct import Reach
 from accordant.prove.solvers.instantiation import ELEMENTS, HORIZON, WORK
 from accordant.prove.theory import Effort
 
-Engine: TypeAlias = Literal["z3", "forward", "both ways", "model-based", "blocking", "direct"]
+type Engine = Literal["z3", "forward", "both ways", "model-based", "blocking", "direct"]
 """What instantiates the quantifiers: Z3 itself; E-matching alone, in one of the two forms of
 `triggers`; `instantiation`, without or with `blocking`; or E-matching in the `direct` encoding."""
 
-Condition: TypeAlias = Literal[
+type Condition = Literal[
     "",
     "hinted",
     "sums",

@@ -14,7 +14,7 @@ Needed by benchmarks/rounds/certificates.accord, in a quick round.
 from collections.abc import Iterable, Mapping, Sequence, Set
 from dataclasses import dataclass, replace
 from functools import cached_property
-from typing import TYPE_CHECKING, Final, Literal, NamedTuple, TypeAlias
+from typing import Final, Literal, NamedTuple
 
 from accordant.cache import Cache
 from accordant.deadline import Deadline, meter
@@ -36,9 +36,7 @@ from accordant.prove.encoding.columns import Columns
 from accordant.prove.encoding.light_encoding import Formula, LightEncoding, digest
 from accordant.prove.goals import Goal, Hypothesis, Question
 from accordant.prove.hypotheses.relevance import Relevance
-
-if TYPE_CHECKING:
-    from accordant.prove.solvers.light_solver import LightSolver
+lazy from accordant.prove.solvers.light_solver import LightSolver
 
 _MATCHING: Final = 40_000
 _MODEL_BASED: Final = 60_000
@@ -77,7 +75,7 @@ model spares the prover all its attempts. Where claims are true and hard, both e
 _HARD: Final = "proved by the other engines"
 """In the cache, a core with only this says that the proof is filed under the obligation's task."""
 
-Status: TypeAlias = Literal["unsat", "sat", "probably sat", "unknown"]
+type Status = Literal["unsat", "sat", "probably sat", "unknown"]
 """`sat`: the hypotheses do not prove it, in any encoding. `probably sat`: the same, unless the
 proof needs that a counter has a next value, that sets with the same members are one value, or a sum
 or list in a hypothesis on other variables."""
@@ -246,8 +244,6 @@ class Light:
 
         This is only for services. A consensus protocol has no small model that Z3 would find.
         """
-        from accordant.prove.solvers.light_solver import LightSolver
-
         hypotheses = self._hypotheses(goal, self.relevant(goal, usable))
         texts = [one.formula.text for one in hypotheses]
         length = sum(map(len, texts))
@@ -389,14 +385,10 @@ class Light:
 
     @cached_property
     def _solver(self) -> LightSolver:
-        from accordant.prove.solvers.light_solver import LightSolver  # loads Z3
-
         return LightSolver(self._encoding.declarations)
 
     @cached_property
     def _small_solvers(self) -> list[LightSolver]:
-        from accordant.prove.solvers.light_solver import LightSolver
-
         return [LightSolver(self._encoding.declarations, size) for size in _SIZES]
 
     @cached_property

@@ -8,7 +8,6 @@ import time
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
 from functools import cached_property
-from typing import TypeAlias
 
 from msgspec import structs
 
@@ -29,7 +28,7 @@ from accordant.prove.solvers.rules import Signature
 from accordant.prove.theory import Effort, Theory
 from accordant.verdict import Obligation
 
-Core: TypeAlias = frozenset[str] | None
+type Core = frozenset[str] | None
 
 TURN = WORK // 6
 """The work of one kind of model-based instantiation after which it is the next one's turn."""

@@ -5,6 +5,9 @@ from pathlib import Path
 
 from accordant.report.ci.outcome import Outcome
 from accordant.version import VERSION
+lazy from accordant.library.explanations import explanations
+lazy from accordant.report.ci.junit import junit
+lazy from accordant.report.ci.sarif import Rule, sarif
 
 RULES: Mapping[str, str] = {
     "safety": "A safety property holds in every reachable state.",
@@ -55,12 +58,7 @@ def document(
 ) -> str:
     """Return `junit` or `sarif` text. Paths are relative to `root`; `subject` is the main input."""
     if format == "junit":
-        from accordant.report.ci.junit import junit
-
         return junit(outcomes)
-
-    from accordant.library.explanations import explanations
-    from accordant.report.ci.sarif import Rule, sarif
 
     rules = {name: Rule(title) for name, title in RULES.items()}
     for code, known in explanations().items():

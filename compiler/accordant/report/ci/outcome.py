@@ -6,11 +6,11 @@ anything that a spec can, and each format sees to it that it stays text.
 
 import re
 from dataclasses import dataclass
-from typing import Literal, TypeAlias
+from typing import Literal
 
 from accordant.document.common import Located, Place
 
-Result: TypeAlias = Literal[
+type Result = Literal[
     "passed",
     "failed",
     "unknown",

@@ -6,12 +6,12 @@ script; a test compares the two.
 
 from collections.abc import Mapping
 from dataclasses import dataclass
-from typing import Final, Literal, TypeAlias
+from typing import Final, Literal
 
-Tone: TypeAlias = Literal["good", "bad", "open", "plain"]
+type Tone = Literal["good", "bad", "open", "plain"]
 """How a verdict is shown: it holds, it does not, nobody knows, or it is no verdict."""
 
-Kind: TypeAlias = Literal[
+type Kind = Literal[
     "message", "request", "timeout", "crash", "forge", "call", "unanswered", "late", "other"
 ]
 """What makes a node take a step."""
@@ -19,7 +19,7 @@ Kind: TypeAlias = Literal[
 ABSENT: Final = "—"
 """The value of a place that there is not."""
 
-Lines: TypeAlias = tuple[int, int]
+type Lines = tuple[int, int]
 """The first and the last line of something in the spec, from 1."""
 
 

@@ -7,7 +7,7 @@ before, and each message the step in which it was sent.
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
-from typing import Final, TypeAlias
+from typing import Final
 
 from msgspec.structs import asdict
 
@@ -16,7 +16,7 @@ from accordant.document.proofs import Counterexample, Lasso
 from accordant.report.html.document import Change, Execution, Kind, Lines, PageStep, Send, Tone
 from accordant.report.text.calls import call_arrow, call_node, call_text
 
-Handlers: TypeAlias = Mapping[str, Lines | None]
+type Handlers = Mapping[str, Lines | None]
 """Every action by its name (`Acceptor.on_prepare`), with the lines of its handler if it has one."""
 
 STABLE: Final = "the network is stable from here on"

@@ -17,6 +17,8 @@ from accordant.diagnostics import SpecError
 from accordant.errors import UsageError
 from accordant.report.html.document import Document, Part
 from accordant.version import VERSION
+lazy from accordant.diagnostics.render import render
+lazy from accordant.report.html.write import html
 
 RUNNING: Final = "The run was still in progress when this page was written."
 INTERRUPTED: Final = "The run was interrupted. These are its partial results."
@@ -58,8 +60,6 @@ class PageFile:
         """Write the page. Raises `UsageError` if that is not possible."""
         if self._path is None:
             return
-        from accordant.report.html.write import html  # which few runs need
-
         parts = (*self._parts, *(() if self._next is None else (self._next(),)))
         text = html(Document(self._command, _version(), parts, unfinished))
         try:
@@ -84,8 +84,6 @@ def page_file(path: Path | None, command: str) -> Iterator[PageFile]:
         raise
     except SpecError as error:
         if path is not None:
-            from accordant.diagnostics.render import render
-
             page.write(f"The spec has errors.\n{render(error.diagnostics, color=False)}")
         raise
     except UsageError as error:

@@ -4,7 +4,7 @@ from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping
 from itertools import groupby
 from textwrap import shorten
-from typing import Final, TypeAlias
+from typing import Final
 
 from accordant.document.common import Execution
 from accordant.document.proofs import (
@@ -95,7 +95,7 @@ _FOLDED: Final = ("quorums", "invariants", "assertions", "scenarios")
 _LONG: Final = 8
 """Without details, these sections count the claims that need no attention, if they are longer."""
 
-_Verdict: TypeAlias = Fact | Property | ModelChecked | Scenario
+type _Verdict = Fact | Property | ModelChecked | Scenario
 
 
 def verify_lines(document: Verification, details: bool = False, width: int = WIDTH) -> list[str]:

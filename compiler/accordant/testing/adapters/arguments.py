@@ -7,7 +7,7 @@ replaces them with values of its own, so it begins on rows that are still in the
 from collections.abc import Callable, Collection, Hashable, Iterable, Mapping, Sequence
 from itertools import count
 from random import Random
-from typing import Any, Final, NamedTuple, TypeAlias
+from typing import Any, Final, NamedTuple
 from uuid import uuid4
 
 from accordant_runtime.calls import Values
@@ -26,8 +26,8 @@ from accordant_runtime.types import (
     within,
 )
 
-Shaped: TypeAlias = tuple[Shape, Any]
-Makers: TypeAlias = Mapping[str, Callable[[], object]]
+type Shaped = tuple[Shape, Any]
+type Makers = Mapping[str, Callable[[], object]]
 
 NUMBERS: Final = range(2**40, 2**40 + 12)
 """The placeholders for numbers. Arguments are in the middle, since an operation may count on."""

@@ -6,7 +6,7 @@ import os
 from collections.abc import Callable, Sequence
 from contextlib import AsyncExitStack
 from dataclasses import dataclass, field, replace
-from typing import Literal, TypeAlias
+from typing import Literal
 
 from accordant_runtime.host.monitoring.logger import node_logger
 from accordant_runtime.roster import by_role
@@ -33,7 +33,7 @@ from accordant.testing.adapters.systems import (
     named_systems,
 )
 
-OneProcess: TypeAlias = Literal["asked", "object", "module", "django", "opening", "memory"]
+type OneProcess = Literal["asked", "object", "module", "django", "opening", "memory"]
 """Why all callers run in the check's own process."""
 
 

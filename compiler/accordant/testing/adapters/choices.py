@@ -13,15 +13,14 @@ from contextlib import contextmanager, suppress
 from contextvars import ContextVar
 from dataclasses import dataclass, is_dataclass
 from functools import partial
-from typing import Any, Final, NoReturn, TypeAlias, TypeVar
+from typing import Any, Final, NoReturn
 
 from accordant_runtime.calls import fields
 from accordant_runtime.contract import Module
 
-Deadline: TypeAlias = tuple[int, int]
+type Deadline = tuple[int, int]
 """The number of a reading of the clock, and milliseconds after it. Reading 0 is the time 0."""
 
-_T = TypeVar("_T")
 _CURRENT: Final[ContextVar[Choices | None]] = ContextVar("choices", default=None)
 
 
@@ -48,7 +47,7 @@ class Choices:
         self._ahead: list[Deadline] = []
         self._others: dict[object, bool] = {}
 
-    def pick(self, choices: Sequence[_T]) -> _T:
+    def pick[T](self, choices: Sequence[T]) -> T:
         """Return one of the choices."""
         index = self._script[len(self.taken)] if len(self.taken) < len(self._script) else 0
         self.taken.append((index, len(choices)))
@@ -74,14 +73,14 @@ class Choices:
         return is_past
 
 
-def every_run(
-    run: Callable[[Choices], _T], reading: int, passed: Iterable[Deadline]
-) -> Iterator[tuple[_T, frozenset[Deadline]]]:
+def every_run[T](
+    run: Callable[[Choices], T], reading: int, passed: Iterable[Deadline]
+) -> Iterator[tuple[T, frozenset[Deadline]]]:
     """Yield the result of `run` for all of its choices, with the deadlines that have passed."""
     script: list[int] = []
     while True:
         token = _CURRENT.set(choices := Choices(script, reading, passed))
-        results: list[_T] = []
+        results: list[T] = []
         try:
             with suppress(_Excluded):
                 results.append(run(choices))

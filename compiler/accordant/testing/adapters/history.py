@@ -12,7 +12,7 @@ from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial
 from itertools import count
-from typing import Any, Final, TypeAlias, cast
+from typing import Any, Final, cast
 
 from accordant_runtime.calls import draws
 from accordant_runtime.contract import Message, Role, clock_drift
@@ -42,7 +42,7 @@ STATE: Final = "(state)"
 OPTIONAL: Final = object()
 """The result of a call that has taken effect by the time of its response, or never does."""
 
-Watch: TypeAlias = Callable[[Footprint], None]
+type Watch = Callable[[Footprint], None]
 
 _EFFORT: Final = 20
 """Steps per call, after which the search of some segments gives way to that of more."""

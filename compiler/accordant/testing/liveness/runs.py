@@ -7,7 +7,7 @@ from collections.abc import Generator, Hashable, Iterable, Iterator, Mapping, Se
 from dataclasses import dataclass, replace
 from itertools import product
 from random import Random
-from typing import Final, Literal, TypeAlias
+from typing import Final, Literal
 
 from accordant_runtime.contract import Module
 from accordant_runtime.membership import nodes
@@ -43,7 +43,7 @@ _CLOSING: Final = (3, 300)
 _CALLED: Final = 0.5
 """The share of the phases in which other code keeps calling public operations."""
 
-Ending: TypeAlias = Literal["met", "halted", "cycling", "undecided"]
+type Ending = Literal["met", "halted", "cycling", "undecided"]
 """How a phase ends. A run is stuck if it has `halted` or is `cycling` with an open goal."""
 
 

@@ -8,7 +8,7 @@ which leaves work half done.
 from collections import Counter
 from collections.abc import Iterator
 from random import Random
-from typing import Final, Literal, NamedTuple, TypeAlias
+from typing import Final, Literal, NamedTuple
 
 from accordant_runtime.calls import fields
 from accordant_runtime.contract import Message, NodeId
@@ -18,10 +18,10 @@ from accordant_runtime.step import Crash, Entry, Request
 
 from accordant.testing.liveness.hasty import HastyRun
 
-Place: TypeAlias = tuple[type[Message], bool]
+type Place = tuple[type[Message], bool]
 """A step of a call, and whether the caller's last operation has stored something."""
 
-_Fault: TypeAlias = Literal["crash", "unknown", "delayed", "pause"]
+type _Fault = Literal["crash", "unknown", "delayed", "pause"]
 
 _BEFORE_IT_RUNS: Final[tuple[_Fault, ...]] = ("crash", "unknown", "delayed", "delayed", "pause")
 _AFTER_IT_HAS_RUN: Final[tuple[_Fault, ...]] = ("crash", "crash", "unknown", "pause")

@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial
 from random import Random
-from typing import Final, Literal, TypeAlias
+from typing import Final, Literal
 
 from accordant_runtime.codec import CodecError, Json
 from accordant_runtime.contract import Message
@@ -20,7 +20,7 @@ from accordant.testing.maelstrom.workload import Workload, text_of
 from accordant.testing.model_based.connection import Misbehaved, PlayError
 from accordant.testing.model_based.programs import Process, Program
 
-_Kind: TypeAlias = Literal["mismatch", "liveness"]
+type _Kind = Literal["mismatch", "liveness"]
 
 DURATION: Final = 15.0
 

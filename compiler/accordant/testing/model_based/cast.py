@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager
 from pathlib import Path
 from types import ModuleType
-from typing import Any, Final, TypeAlias, cast
+from typing import Any, Final, cast
 
 from accordant_common.processes import interrupts_later
 from accordant_runtime.calls import draws, services
@@ -28,7 +28,7 @@ from accordant.testing.model_based.programs import Program
 TIMEOUT: Final = 10.0
 """The default time limit of a played node's step, in seconds."""
 
-Player: TypeAlias = "str | Sequence[str | os.PathLike[str]] | Callable[[Context], Any]"
+type Player = str | Sequence[str | os.PathLike[str]] | Callable[[Context], Any]
 """A command line, `FILE.py:CLASS`, `MODULE:CLASS`, the arguments of a command, or a class."""
 
 

@@ -1,7 +1,7 @@
 """The interface between the harness and one incarnation of a played node."""
 
 from collections.abc import Callable
-from typing import Final, Literal, Protocol, TypeAlias
+from typing import Final, Literal, Protocol
 
 from accordant_common.errors import AccordantError
 from accordant_runtime.codec import Json
@@ -12,7 +12,7 @@ HARNESS: Final = "harness"
 APP: Final = "app"
 """The address for requests, outputs and questions."""
 
-Receive: TypeAlias = Callable[[Json], Json]
+type Receive = Callable[[Json], Json]
 """Takes an envelope from a node and returns the reply, or None. Raises `Misbehaved`."""
 
 

@@ -6,14 +6,14 @@ one of the sends of its message, chosen by the earlier steps alone, so that it r
 
 from collections import defaultdict
 from collections.abc import Iterable
-from typing import Final, TypeAlias
+from typing import Final
 
 from accordant_runtime.contract import Module, NodeId, links
 from accordant_runtime.step import Deliver, Handled
 
 KEYS: Final = ("msg_id", "in_reply_to")
 
-Header: TypeAlias = str
+type Header = str
 """A JSON object with those of the `KEYS` that a body has."""
 
 NO_HEADER: Final = "{}"

@@ -6,7 +6,6 @@ that is new, after catching up. The shrunk schedule is confirmed without this me
 """
 
 from dataclasses import dataclass, field
-from typing import TypeAlias
 
 from accordant_runtime.contract import Message
 from accordant_runtime.step import Handled
@@ -14,7 +13,7 @@ from accordant_runtime.step import Handled
 from accordant.testing.model_based.headers import Header
 from accordant.testing.model_based.node import Answer, Observation, PlayedNode
 
-_Event: TypeAlias = tuple[Handled, Header] | None
+type _Event = tuple[Handled, Header] | None
 """A step with the header of its message, or None for a crash."""
 
 

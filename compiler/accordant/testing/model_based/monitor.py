@@ -13,7 +13,7 @@ from collections.abc import Hashable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from itertools import product
 from random import Random
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 from accordant_runtime.contract import (
     Effects,
@@ -69,7 +69,7 @@ _LEAP: Final = 1000
 _TRIES: Final = 100
 """How often an answer is drawn, until it satisfies the spec's assumptions."""
 
-_Overlay: TypeAlias = dict[Hashable, Hashable]
+type _Overlay = dict[Hashable, Hashable]
 """What a node's steps have changed since the start of a search."""
 
 

@@ -8,7 +8,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
 from textwrap import indent
-from typing import Any, Final, TypeAlias, assert_never
+from typing import Any, Final, assert_never
 
 from accordant_runtime.codec import CodecError, Json
 from accordant_runtime.contract import Message, Module, NodeId, answer_keys
@@ -33,7 +33,7 @@ _RESERVED: Final = ("type", *KEYS)
 _MOST_ENVELOPES: Final = 100_000
 _LONGEST_DELAY: Final = 10**12
 
-Answer: TypeAlias = Callable[[str, Message], object]
+type Answer = Callable[[str, Message], object]
 """Returns the application's answer to a question, which is also given by its key.
 
 That is its name, with `#+1`, `#+2` and so on for other arguments in the same step.

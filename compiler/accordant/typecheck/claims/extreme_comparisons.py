@@ -11,14 +11,14 @@ may depend on a quantified variable. But a comparison does not need the value:
 """
 
 from collections.abc import Iterator
-from typing import Final, Literal, TypeAlias
+from typing import Final, Literal
 
 from accordant.diagnostics import Span
 from accordant.typecheck.names.bindings import Scope
 from accordant.typecheck.rules import undefined
 from accordant.typecheck.tree import checked
 
-Comparison: TypeAlias = Literal["=", "!=", "<", "<=", ">", ">="]
+type Comparison = Literal["=", "!=", "<", "<=", ">", ">="]
 
 _MIRRORED: Final[dict[Comparison, Comparison]] = {"<": ">", "<=": ">=", ">": "<", ">=": "<="}
 _OPPOSITE: Final[dict[Comparison, Comparison]] = {

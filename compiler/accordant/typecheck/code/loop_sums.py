@@ -6,7 +6,6 @@ commute. The integer can also be a field of a record, whose other fields the loo
 """
 
 from collections.abc import Callable, Collection, Iterator, Mapping
-from typing import TypeAlias
 
 from msgspec.structs import replace
 
@@ -24,15 +23,15 @@ from accordant.typecheck.tree.types import (
     TupleType,
 )
 
-Block: TypeAlias = tuple[checked.Statement, ...]
-Adding: TypeAlias = checked.Assign | checked.Perform
+type Block = tuple[checked.Statement, ...]
+type Adding = checked.Assign | checked.Perform
 """An addition, or a call of a procedure that only adds."""
-_Path: TypeAlias = "tuple[checked.Range | checked.Expression, ...]"
+type _Path = tuple[checked.Range | checked.Expression, ...]
 """The loops and conditions around a statement, outermost first."""
-_Names: TypeAlias = "dict[int, checked.Expression]"
+type _Names = dict[int, checked.Expression]
 
 
-_Fields: TypeAlias = tuple[int, ...]
+type _Fields = tuple[int, ...]
 """The indexes that lead from a record to one of its fields, or to a field of that."""
 
 

@@ -10,7 +10,7 @@ to and subtracted from leave the loop as sums (`loop_sums`).
 from collections.abc import Sequence
 from dataclasses import dataclass
 from itertools import combinations, product
-from typing import TypeAlias, assert_never
+from typing import assert_never
 
 from msgspec.structs import replace
 
@@ -469,7 +469,7 @@ def _read_is_own(
         return
 
 
-_Entry: TypeAlias = tuple[object, str, tuple[checked.Expression, ...]]
+type _Entry = tuple[object, str, tuple[checked.Expression, ...]]
 
 
 def _reads_come_first(

@@ -6,14 +6,13 @@ it. A name in scope can take a variable of a task, so an unused one would change
 
 from collections import Counter
 from collections.abc import Collection, Iterator
-from typing import TypeAlias
 
 from msgspec.structs import replace
 
 from accordant.typecheck.tasks import control
 from accordant.typecheck.tree import checked, walk
 
-_Block: TypeAlias = tuple[checked.Statement, ...]
+type _Block = tuple[checked.Statement, ...]
 
 
 def without_unused_names(body: _Block, settled: Collection[checked.Binding]) -> _Block:

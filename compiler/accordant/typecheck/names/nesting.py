@@ -8,7 +8,7 @@ whatever they mean in their place, so it can only overestimate.
 
 from collections import defaultdict
 from collections.abc import Iterator
-from typing import Final, TypeAlias, get_args
+from typing import Final, get_args
 
 from msgspec import Struct
 from msgspec.structs import astuple
@@ -23,7 +23,7 @@ DEEPEST: Final = 200
 HOPELESS: Final = 1500
 """So many never fit, and are refused at once."""
 
-_Expanded: TypeAlias = (
+_Expanded = (
     tree.FunctionDeclaration
     | tree.ProcedureDeclaration
     | tree.DefinitionDeclaration

@@ -9,14 +9,13 @@ The checker notes all of this and reads none of it.
 
 from collections.abc import Iterable
 from dataclasses import dataclass, field
-from typing import TypeAlias
 
 from accordant.diagnostics import Span
 from accordant.syntax import tree
 from accordant.typecheck.tree import checked
 from accordant.typecheck.tree.types import Type
 
-Place: TypeAlias = tuple[int, int]
+type Place = tuple[int, int]
 """The line and the column where a name begins, both from 1."""
 
 

@@ -14,7 +14,7 @@ A proof covers every function, so what it takes to be finite is checked by the `
 
 from collections.abc import Callable, Iterable, Iterator
 from itertools import product
-from typing import Final, TypeAlias
+from typing import Final
 
 from accordant.diagnostics import Code, Diagnostics, Span
 from accordant.typecheck.rules import undefined
@@ -44,10 +44,10 @@ from accordant.typecheck.tree.types import (
 from accordant.typecheck.values.integers import constant
 from accordant.typecheck.values.maps import is_default, variable_of
 
-_Names: TypeAlias = frozenset[int]
+type _Names = frozenset[int]
 """Bindings, by their numbers."""
 
-_Literal: TypeAlias = tuple[checked.Expression, bool]
+type _Literal = tuple[checked.Expression, bool]
 """A condition, and the value that it has."""
 
 _NONE: _Names = frozenset()

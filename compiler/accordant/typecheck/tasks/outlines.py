@@ -13,7 +13,6 @@ claims: a proof assumes of a waiting task exactly the invariant that it also sho
 """
 
 from collections.abc import Iterable, Iterator, Sequence
-from typing import TypeAlias
 
 from accordant.typecheck.names.symbols import Symbols
 from accordant.typecheck.tasks import build, control
@@ -21,7 +20,7 @@ from accordant.typecheck.tasks.segments import Place
 from accordant.typecheck.tree import checked, terms, walk
 from accordant.typecheck.tree.checked import Expression, Statement
 
-_Outlines: TypeAlias = tuple[checked.Assert, ...]
+type _Outlines = tuple[checked.Assert, ...]
 
 
 def covering(

@@ -23,7 +23,7 @@ A local that only outlines read after an `await` is kept in a ghost, so they cha
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from inspect import cleandoc
-from typing import Literal, TypeAlias
+from typing import Literal
 
 from msgspec.structs import replace
 
@@ -41,7 +41,7 @@ from accordant.typecheck.tree import checked, terms, walk
 from accordant.typecheck.tree.checked import Expression, Statement
 from accordant.typecheck.tree.types import BOOL, EnumType, MapType, RoleType, Type
 
-_Kind: TypeAlias = Literal["volatile", "ghost"]
+type _Kind = Literal["volatile", "ghost"]
 
 
 @dataclass(frozen=True, slots=True)

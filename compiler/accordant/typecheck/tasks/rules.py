@@ -3,7 +3,7 @@
 import keyword
 import re
 from collections.abc import Iterator
-from typing import Final, TypeAlias, TypeGuard
+from typing import Final, TypeGuard
 
 from accordant.diagnostics import Code, Diagnostics, Span
 from accordant.syntax import tree
@@ -12,7 +12,7 @@ from accordant.typecheck.names.declarations import Declarations
 from accordant.typecheck.names.mentions import nodes
 from accordant.typecheck.tree import checked, types
 
-_Problem: TypeAlias = tuple[str, Span, str]
+type _Problem = tuple[str, Span, str]
 
 _SPECIAL: Final = re.compile("_[_A-Z]")
 """Python's special and private names, and those of a generated class, such as `_SERVICE`."""

@@ -8,7 +8,7 @@ to a local binds a new one, which stands for it in the rest of the path.
 
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from typing import Any, Final, TypeAlias, TypeVar
+from typing import Any, Final
 
 from msgspec import structs
 
@@ -23,11 +23,10 @@ from accordant.typecheck.tree import checked, terms, walk
 from accordant.typecheck.tree.types import OpaqueType, RoleType, SetType
 from accordant.typecheck.values.extremes import chooses
 
-_T = TypeVar("_T")
-_Block: TypeAlias = tuple[checked.Statement, ...]
-Place: TypeAlias = tuple[tuple[int, int], ...]
+type _Block = tuple[checked.Statement, ...]
+type Place = tuple[tuple[int, int], ...]
 """The lines and columns of the `await`s that lead to a site, through procedures."""
-Locals: TypeAlias = Mapping[int, checked.Binding]
+type Locals = Mapping[int, checked.Binding]
 """For the number of each written binding that is in scope, the binding that has its value.
 
 Those whose scope has ended on this path are there under negative numbers. A segment has no block
@@ -244,7 +243,7 @@ class Segments:
             return (), replace(path, frames=())
         return rest, path
 
-    def _unwound(self, path: Path, kind: type[_T]) -> tuple[_T | None, _Block, Path]:
+    def _unwound[T](self, path: Path, kind: type[T]) -> tuple[T | None, _Block, Path]:
         """Leave the blocks up to the innermost one of a kind; return its owner and what follows."""
         while path.frames:
             owner = path.frames[-1].owner
@@ -504,7 +503,7 @@ def matched(condition: checked.Expression | None) -> list[checked.Binding]:
     return [*walk.bindings(condition.pattern)] if isinstance(condition, checked.Match) else []
 
 
-def renamed(node: _T, locals_: Locals) -> _T:
+def renamed[T](node: T, locals_: Locals) -> T:
     """Return code over the present bindings. What it binds itself gets names that they lack."""
     taken = {binding.name for binding in locals_.values()}
 
@@ -518,5 +517,5 @@ def renamed(node: _T, locals_: Locals) -> _T:
         is_code = walk.is_code(part) or isinstance(part, checked.BindPattern | checked.TuplePattern)
         return walk.with_fields(part, visit) if is_code else part
 
-    found: _T = visit(node)
+    found: T = visit(node)
     return found

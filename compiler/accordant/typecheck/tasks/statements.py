@@ -2,7 +2,6 @@
 
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, replace
-from typing import TypeAlias
 
 from msgspec import structs
 
@@ -28,7 +27,7 @@ from accordant.typecheck.tree.error_type import ERROR, broken
 from accordant.typecheck.tree.types import INT, RoleType, Type
 from accordant.typecheck.values import integers, lists
 
-_Bind: TypeAlias = "Callable[[Type | None], checked.Pattern | None]"
+type _Bind = Callable[[Type | None], checked.Pattern | None]
 """Binds the names for a result of some type, or for none."""
 
 

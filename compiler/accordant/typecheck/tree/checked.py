@@ -14,7 +14,7 @@ whoever reads a tree needs most of them.
 
 from collections.abc import Iterator
 from functools import lru_cache
-from typing import ClassVar, Final, Literal, TypeAlias, Union
+from typing import ClassVar, Final, Literal
 
 from msgspec import Struct
 
@@ -87,7 +87,7 @@ class Channel(Struct, frozen=True):
     broadcast_only: bool
 
 
-Order: TypeAlias = Literal["any", "at most once", "fifo"]
+type Order = Literal["any", "at most once", "fifo"]
 """What a link guarantees: nothing, no duplicates, or also the order of the sends."""
 
 
@@ -164,7 +164,7 @@ class Setting(Struct, frozen=True):
     default: int
 
 
-Tuned: TypeAlias = tuple[int | str, int | str]
+type Tuned = tuple[int | str, int | str]
 """The ends of a delay as they are written: milliseconds, or the names of settings."""
 
 
@@ -448,7 +448,7 @@ class SetValue(Placed, frozen=True):
     span: Span
 
 
-Change: TypeAlias = Literal["add", "remove", "union", "difference"]
+type Change = Literal["add", "remove", "union", "difference"]
 """What is done to a set: an element is added or removed, or all elements of another set."""
 
 
@@ -775,7 +775,7 @@ class Operation(Placed, frozen=True):
     old: bool = False
 
 
-Observed: TypeAlias = Read | InState | InPhase | Sent | Now | Deadline | Operation
+Observed = Read | InState | InPhase | Sent | Now | Deadline | Operation
 """What reads the state. In a property, one that is `old` reads it before a step."""
 
 
@@ -1101,89 +1101,89 @@ class Survives(Placed, frozen=True):
     type: BoolType = BOOL
 
 
-Condition: TypeAlias = Union[
-    Not,
-    Logical,
-    Compare,
-    Member,
-    Includes,
-    InState,
-    InPhase,
-    IsFaulty,
-    IsSome,
-    Quantified,
-    QuantifiedIn,
-    Sent,
-    Recalled,
-    Pending,
-    Armed,
-    Ahead,
-    Operation,
-    QuorumOf,
-    CallDefinition,
-    IsPrefix,
-    IsCase,
-]
+Condition = (
+    Not
+    | Logical
+    | Compare
+    | Member
+    | Includes
+    | InState
+    | InPhase
+    | IsFaulty
+    | IsSome
+    | Quantified
+    | QuantifiedIn
+    | Sent
+    | Recalled
+    | Pending
+    | Armed
+    | Ahead
+    | Operation
+    | QuorumOf
+    | CallDefinition
+    | IsPrefix
+    | IsCase
+)
 """What is made of other expressions and true or false."""
 
-Expression: TypeAlias = Union[
-    Local,
-    SelfNode,
-    SingleNode,
-    Read,
-    BoolValue,
-    EnumValue,
-    Zero,
-    NoneValue,
-    SomeValue,
-    TupleValue,
-    RecordValue,
-    SetValue,
-    Changed,
-    Comprehension,
-    FieldOf,
-    OwnerOf,
-    Neighbour,
-    Lookup,
-    Condition,
-    Match,
-    Call,
-    AskValue,
-    IntValue,
-    IntName,
-    Arithmetic,
-    Extremum,
-    Size,
-    Sum,
-    SetOf,
-    Every,
-    Keys,
-    Best,
-    Conditional,
-    Survives,
-    ListValue,
-    Concat,
-    Length,
-    Element,
-    Slice,
-    Interval,
-    ListOf,
-    EmptyMap,
-    MapOf,
-    Updated,
-    UnionValue,
-    Content,
-    PendingSum,
-    Now,
-    Deadline,
-    Age,
-]
+Expression = (
+    Local
+    | SelfNode
+    | SingleNode
+    | Read
+    | BoolValue
+    | EnumValue
+    | Zero
+    | NoneValue
+    | SomeValue
+    | TupleValue
+    | RecordValue
+    | SetValue
+    | Changed
+    | Comprehension
+    | FieldOf
+    | OwnerOf
+    | Neighbour
+    | Lookup
+    | Condition
+    | Match
+    | Call
+    | AskValue
+    | IntValue
+    | IntName
+    | Arithmetic
+    | Extremum
+    | Size
+    | Sum
+    | SetOf
+    | Every
+    | Keys
+    | Best
+    | Conditional
+    | Survives
+    | ListValue
+    | Concat
+    | Length
+    | Element
+    | Slice
+    | Interval
+    | ListOf
+    | EmptyMap
+    | MapOf
+    | Updated
+    | UnionValue
+    | Content
+    | PendingSum
+    | Now
+    | Deadline
+    | Age
+)
 
 
-Number: TypeAlias = IntValue | IntName | Arithmetic
+Number = IntValue | IntName | Arithmetic
 """What thresholds, limits and assumptions about parameters compare."""
 
-OfNumbers: TypeAlias = Compare | Logical | Not | BoolValue
+OfNumbers = Compare | Logical | Not | BoolValue
 """What a threshold or such an assumption is made of, besides numbers."""
 
 
@@ -1209,7 +1209,7 @@ class TuplePattern(Struct, frozen=True):
     parts: tuple[Pattern, ...]
 
 
-Pattern: TypeAlias = Union[BindPattern, IgnorePattern, TuplePattern]
+Pattern = BindPattern | IgnorePattern | TuplePattern
 
 
 # --- statements --------------------------------------------------------------------------
@@ -1456,27 +1456,27 @@ class Control(Placed, frozen=True):
     otherwise: tuple[Statement, ...] = ()
 
 
-Statement: TypeAlias = Union[
-    Control,
-    Perform,
-    Assign,
-    Clear,
-    If,
-    Let,
-    For,
-    Send,
-    Broadcast,
-    Become,
-    Emit,
-    PickFrom,
-    PickAbove,
-    Arm,
-    Disarm,
-    Require,
-    Assert,
-    Assume,
-    Linearize,
-]
+Statement = (
+    Control
+    | Perform
+    | Assign
+    | Clear
+    | If
+    | Let
+    | For
+    | Send
+    | Broadcast
+    | Become
+    | Emit
+    | PickFrom
+    | PickAbove
+    | Arm
+    | Disarm
+    | Require
+    | Assert
+    | Assume
+    | Linearize
+)
 
 
 # --- roles and the whole -----------------------------------------------------------------
@@ -1516,7 +1516,7 @@ class RecoverEvent(Struct, frozen=True):
     """`on recover`."""
 
 
-Event: TypeAlias = Union[MessageEvent, RequestEvent, TimeoutEvent, StartEvent, RecoverEvent]
+Event = MessageEvent | RequestEvent | TimeoutEvent | StartEvent | RecoverEvent
 
 
 class Handler(Placed, frozen=True):

@@ -8,17 +8,15 @@ immutable, and the lists are kept by identity, so they also serve a copy with ot
 
 from collections.abc import Iterator, Sequence
 from functools import lru_cache
-from typing import Any, TypeVar
+from typing import Any
 
 from msgspec.structs import astuple
 
 from accordant.diagnostics.placed import Same, distinct
 from accordant.typecheck.tree import checked
 
-_Node = TypeVar("_Node")
 
-
-def find(kind: type[_Node], *roots: object) -> Iterator[_Node]:
+def find[Node](kind: type[Node], *roots: object) -> Iterator[Node]:
     """Yield the instances of a class among the `nodes` of some roots."""
     for section in _sections(roots):
         found, classes = _listed(Same(section))

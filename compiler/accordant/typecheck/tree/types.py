@@ -11,7 +11,7 @@ map is a variable or directly the value of such a map.
 
 from collections.abc import Iterator
 from dataclasses import dataclass
-from typing import TypeAlias, assert_never
+from typing import assert_never
 
 from msgspec import Struct
 
@@ -82,7 +82,7 @@ class OrderedType(Placed, frozen=True):
         return self.name
 
 
-Counted: TypeAlias = RoleType | EnumType | OpaqueType
+type Counted = RoleType | EnumType | OpaqueType
 """What quorums are made of: nodes, or other things that are told apart."""
 
 
@@ -179,10 +179,10 @@ class MapType(Struct, frozen=True):
         return f"map {self.key} to {self.value}"
 
 
-Type: TypeAlias = (
-    "BoolType | IntType | EnumType | RoleType | OpaqueType | OrderedType | QuorumType"
-    " | RecordType | TupleType | OptionType | SetType | MapType | ListType | UnionType"
-)
+Type = (
+    BoolType | IntType | EnumType | RoleType | OpaqueType | OrderedType | QuorumType
+    | RecordType | TupleType | OptionType | SetType | MapType | ListType | UnionType
+)  # fmt: skip
 
 
 @dataclass(frozen=True, slots=True)

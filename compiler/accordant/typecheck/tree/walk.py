@@ -1,14 +1,13 @@
 """The parts of checked expressions and statements, for rules that look at all of them."""
 
 from collections.abc import Callable, Iterator, Mapping
-from typing import Any, Final, TypeVar, assert_never, cast, get_args
+from typing import Any, Final, assert_never, cast, get_args
 
 from msgspec import Struct
 from msgspec.structs import astuple
 
 from accordant.typecheck.tree import checked
 
-_T = TypeVar("_T")
 _EXPRESSIONS: Final = frozenset(get_args(checked.Expression))
 _CODE: Final = _EXPRESSIONS | {*get_args(checked.Statement), checked.Branch, checked.Range}
 _HOLDERS: Final = frozenset({tuple, checked.Branch, checked.Range})
@@ -124,12 +123,12 @@ def is_code(node: object) -> bool:
     return type(node) in _CODE
 
 
-def with_fields(node: _T, change: Callable[[Any], Any]) -> _T:
+def with_fields[T](node: T, change: Callable[[Any], Any]) -> T:
     """Return a copy of a node with a function applied to each of its fields."""
     return type(node)(*map(change, astuple(cast(Struct, node))))
 
 
-def mapped(root: _T, rule: Callable[[Any], Any]) -> _T:
+def mapped[T](root: T, rule: Callable[[Any], Any]) -> T:
     """Apply a rule to each node but types, bottom up, also within definitions and functions."""
     done: dict[int, Any] = {}
 
@@ -142,10 +141,10 @@ def mapped(root: _T, rule: Callable[[Any], Any]) -> _T:
             done[id(node)] = rule(with_fields(node, visit))
         return done[id(node)]
 
-    return cast(_T, visit(root))
+    return cast(T, visit(root))
 
 
-def rewritten(node: _T, rule: Callable[[Any], Any]) -> _T:
+def rewritten[T](node: T, rule: Callable[[Any], Any]) -> T:
     """Apply a rule to each statement, block and expression, bottom up."""
     kind: Any = type(node)
     if kind not in _REWRITTEN:
@@ -155,7 +154,7 @@ def rewritten(node: _T, rule: Callable[[Any], Any]) -> _T:
         rewritten(part, rule) if type(part) in _REWRITTEN else part
         for part in (old if kind is tuple else astuple(old))
     ]
-    found: _T = rule(tuple(new) if kind is tuple else kind(*new))
+    found: T = rule(tuple(new) if kind is tuple else kind(*new))
     return found
 
 
@@ -183,9 +182,9 @@ def binders(node: checked.Expression) -> tuple[checked.Binding, ...]:
     return tuple(b for r in ranges for b in (r.binding, *(bindings(r.parts) if r.parts else ())))
 
 
-def substituted(
-    node: _T, given: Mapping[int, checked.Expression], self_: checked.Expression | None = None
-) -> _T:
+def substituted[T](
+    node: T, given: Mapping[int, checked.Expression], self_: checked.Expression | None = None
+) -> T:
     """Return code with expressions in place of bindings, given by number, and of `self`.
 
     A variable that an expression in the code binds is renamed if a replacement has it too.

@@ -8,7 +8,7 @@ table's examples. The names are not reserved: a declaration of the same name tak
 import re
 from collections.abc import Callable
 from dataclasses import dataclass
-from typing import Final, TypeAlias
+from typing import Final
 
 from msgspec.structs import replace
 
@@ -26,12 +26,10 @@ from accordant.typecheck.tree.types import INT, ListType, MapType, QuorumType, S
 from accordant.typecheck.values import extremes, generators, integers, lists, maps
 from accordant.typecheck.values.python_hints import SIZE_WORDS
 
-_Call: TypeAlias = tree.CallExpression
-_Result: TypeAlias = "checked.Expression | None"
-_Rule: TypeAlias = Callable[[Context, _Call, "Type | None"], "_Result"]
-_GeneratorRule: TypeAlias = Callable[
-    [Context, tree.AggregateExpression, "Type | None"], checked.Expression
-]
+type _Call = tree.CallExpression
+type _Result = checked.Expression | None
+type _Rule = Callable[[Context, _Call, Type | None], _Result]
+type _GeneratorRule = Callable[[Context, tree.AggregateExpression, Type | None], checked.Expression]
 
 
 @dataclass(frozen=True, slots=True)

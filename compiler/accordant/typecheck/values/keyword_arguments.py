@@ -5,7 +5,7 @@ sense that way: `name` is in scope, and the parameter at that position is a `boo
 """
 
 from collections.abc import Sequence
-from typing import Protocol, TypeVar
+from typing import Protocol
 
 from msgspec.structs import replace
 
@@ -15,7 +15,6 @@ from accordant.typecheck.names.suggestions import listing, suggest_or_list
 from accordant.typecheck.names.symbols import Symbols
 from accordant.typecheck.tree.types import BOOL, Type
 
-_Argument = TypeVar("_Argument", tree.Expression, "tree.Expression | None")
 _CONNECTIVES = ("and", "or", "implies", "iff")
 _LEFT_OUT = Span(Source("", ""), 1, 1, 1, 1)
 
@@ -53,15 +52,15 @@ def as_keyword(node: tree.Expression | None) -> tree.KeywordArgument | None:
     return None
 
 
-def in_order(
+def in_order[Argument: (tree.Expression, tree.Expression | None)](
     place: _Place,
     name: str,
     parameters: Sequence[tuple[str, Type]],
-    arguments: tuple[_Argument, ...],
+    arguments: tuple[Argument, ...],
     span: Span,
     *,
     compares: bool = True,
-) -> tuple[_Argument, ...] | None:
+) -> tuple[Argument, ...] | None:
     """Return the arguments of a call by position; None after an error.
 
     `compares`: an argument that can be read both ways is a comparison. A field with a default that
@@ -88,14 +87,14 @@ def in_order(
         for keyword in ambiguous:
             _warn(place, keyword, compares)
     blank = tree.NameExpression(tree.Name("_", _LEFT_OUT), span)
-    left_out: dict[str, _Argument] = dict.fromkeys(
+    left_out: dict[str, Argument] = dict.fromkeys(
         place.symbols.declarations.defaulted(name, names), blank
     )
     if first == len(arguments) or (positional and compares):
-        filled: list[_Argument] = [left_out[n] for n in names[len(arguments) :] if n in left_out]
+        filled: list[Argument] = [left_out[n] for n in names[len(arguments) :] if n in left_out]
         complete = len(arguments) + len(filled) == len(names)
         return arguments + tuple(filled) if complete else arguments
-    given: dict[str, _Argument] = dict(zip(names, arguments[:first], strict=False))
+    given: dict[str, Argument] = dict(zip(names, arguments[:first], strict=False))
     for argument, keyword in zip(arguments[first:], keywords[first:], strict=True):
         if keyword is None:
             message = "a positional argument follows a keyword argument"

@@ -5,14 +5,13 @@ analysis looks at one handler at a time: it does not follow a number through var
 """
 
 from collections.abc import Iterator, Sequence
-from typing import TypeAlias
 
 from accordant.diagnostics import Code, Diagnostics, Span
 from accordant.typecheck.rules.finiteness import conjuncts
 from accordant.typecheck.tree import checked, walk
 from accordant.typecheck.tree.types import has_integer
 
-_Open: TypeAlias = frozenset[tuple[int, bool]]
+type _Open = frozenset[tuple[int, bool]]
 """Bindings by their numbers, each with whether it is unbounded upwards (else downwards)."""
 
 

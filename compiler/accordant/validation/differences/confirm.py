@@ -11,7 +11,7 @@ from contextlib import suppress
 from functools import partial
 from operator import itemgetter
 from types import ModuleType
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 from accordant.validation import algebra, logic
 from accordant.validation.actions import Handler
@@ -42,7 +42,7 @@ from accordant.validation.world import Variable, depth_of
 _OPTIONS: Final = 200
 """With more possible picks than this, a difference is not confirmed."""
 
-_Choose: TypeAlias = Callable[[list[Any]], Any]
+type _Choose = Callable[[list[Any]], Any]
 """Which of the allowed elements an index returns."""
 
 

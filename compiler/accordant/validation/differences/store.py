@@ -4,13 +4,13 @@ The format is that of accordant_runtime/contract.py.
 """
 
 from collections.abc import Iterator, Sequence
-from typing import Any, TypeAlias
+from typing import Any
 
 from accordant.validation.differences.concrete import shown
 from accordant.validation.types import ListType, SetType, Type
 from accordant.validation.world import depth_of, entry_type
 
-Places: TypeAlias = dict[tuple[Any, ...], Any]
+type Places = dict[tuple[Any, ...], Any]
 """The entries of a variable by their keys; for a variable that is no map, its value under `()`."""
 
 

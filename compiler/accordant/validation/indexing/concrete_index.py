@@ -3,12 +3,12 @@
 import operator
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 from accordant.validation.differences.concrete import shown
 from accordant.validation.indexing.indexes import Index
 
-Keys: TypeAlias = tuple[Any, ...]
+type Keys = tuple[Any, ...]
 
 _COMPARISONS: Final[Mapping[str, Callable[[Any, Any], bool]]] = {
     "<": operator.lt,

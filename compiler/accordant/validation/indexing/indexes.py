@@ -7,7 +7,7 @@ An index ranges over the *rows* of its source. A row is the keys of one durable 
 
 import ast
 from collections.abc import Sequence
-from typing import Final, Literal, TypeAlias
+from typing import Final, Literal
 
 import msgspec
 
@@ -29,7 +29,7 @@ class Parts(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     parts: list[list[int] | Parts]
 
 
-Path: TypeAlias = list[int] | Parts
+type Path = list[int] | Parts
 """A value among the keys of a write: `[0, 1]` is the second part of the first key."""
 
 

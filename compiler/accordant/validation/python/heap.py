@@ -9,7 +9,7 @@ a node is a tree before and after each step, and no effect can change after it w
 import itertools
 from dataclasses import dataclass, replace
 from functools import partial
-from typing import Literal, TypeAlias
+from typing import Literal
 
 from accordant.validation import algebra, logic
 from accordant.validation.algebra import merge
@@ -36,8 +36,8 @@ from accordant.validation.values import (
     substituted,
 )
 
-Path: TypeAlias = tuple[str | Value, ...]
-Operation: TypeAlias = Literal["set", "default", "add", "discard", "append"]
+type Path = tuple[str | Value, ...]
+type Operation = Literal["set", "default", "add", "discard", "append"]
 
 
 @dataclass(frozen=True, slots=True)

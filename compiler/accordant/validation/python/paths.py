@@ -12,15 +12,15 @@ understand is a fault too, so it passes only where it is proved unreachable.
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
 from functools import partial
-from typing import Literal, NoReturn, TypeAlias
+from typing import Literal, NoReturn
 
 from accordant.validation.algebra import merge
 from accordant.validation.logic import FALSE, TRUE, Term, all_of, any_of, both, conjuncts, negate
 from accordant.validation.python.source import Unsupported
 from accordant.validation.values import NONE, UNBOUND, Value, cases, choice
 
-FaultKind: TypeAlias = Literal["raises", "shares", "unsupported", "foreign"]
-Run: TypeAlias = Callable[[], Value | None]
+type FaultKind = Literal["raises", "shares", "unsupported", "foreign"]
+type Run = Callable[[], Value | None]
 
 
 @dataclass(frozen=True, slots=True)

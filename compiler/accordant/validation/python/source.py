@@ -38,7 +38,7 @@ import hashlib
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from functools import cached_property
-from typing import Any, Final, Literal, TypeVar
+from typing import Any, Final, Literal
 
 LIBRARY: Final = {
     "_DurableLists": ("26130fff944413ea",),
@@ -125,6 +125,8 @@ class Source:
         self._entries: dict[ast.expr, Mapping[Any, ast.expr]] = {}
         for statement in without_docstring(tree.body):
             self._declare(statement)
+        # Without this import, `dataclass` and `NamedTuple` run the annotations of fields, which
+        # are not read here.
         if self.imports.get("annotations") != "__future__.annotations":
             raise outside(tree, "a module that evaluates its annotations")
         for name, routine in self.library.items():
@@ -275,12 +277,18 @@ class Source:
                 self.calls.append(node)
         return value
 
-    def _function(self, node: _Function) -> _Function:
+    def _function[Function: (ast.FunctionDef, ast.AsyncFunctionDef)](
+        self, node: Function
+    ) -> Function:
+        if node.type_params:  # they would hide global names from its code
+            raise outside(node.type_params[0], "a type parameter")
         for default in (*node.args.defaults, *filter(None, node.args.kw_defaults)):
             self._inert(default)
         return node
 
     def _class(self, node: ast.ClassDef) -> Class:
+        if node.type_params:
+            raise outside(node.type_params[0], "a type parameter")
         class_ = Class(node.name, self._kind(node))
         seen = self._members = set()
         for part in without_docstring(node.body):
@@ -349,8 +357,6 @@ class Source:
                 raise outside(node)
         return name
 
-
-_Function = TypeVar("_Function", ast.FunctionDef, ast.AsyncFunctionDef)
 
 _SPECIAL: Final = {
     "record": ("__post_init__",),

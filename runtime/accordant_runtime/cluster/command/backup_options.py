@@ -2,13 +2,11 @@
 
 import argparse
 from pathlib import Path
-from typing import Final, TypeVar
+from typing import Final
 
 from accordant_common.command_line.parser import Parser
 
 from accordant_runtime.cluster.command.members_options import administration_options
-
-_Parser = TypeVar("_Parser", bound=Parser)
 
 DIRECTORY: Final = Path(".accordant", "cluster")
 """Where a cluster keeps its data, if it is not told where."""
@@ -23,7 +21,7 @@ def add_options(parser: Parser) -> None:
     add_backup_commands(parser.add_subparsers(required=True, metavar="WHAT", dest="what"))
 
 
-def add_backup_commands(kinds: argparse._SubParsersAction[_Parser]) -> None:
+def add_backup_commands[P: Parser](kinds: argparse._SubParsersAction[P]) -> None:
     """Add `backup` and `restore` to the subcommands of `cluster`."""
     backup = kinds.add_parser(
         "backup",

@@ -13,17 +13,16 @@ from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
 from random import Random
-from typing import TYPE_CHECKING, Final, TypeAlias
+from typing import Final
 
 from accordant_common.files import write_atomically
 
-if TYPE_CHECKING:
-    from accordant_runtime.cluster.cluster import Cluster
+lazy from accordant_runtime.cluster.cluster import Cluster
 
 DIRECTORY: Final = "ACCORDANT_EXAMPLE_DIRECTORY"
 """The variable of the environment by which the processes know the directory of the run."""
 
-Points: TypeAlias = Mapping[str, Sequence[str]]
+type Points = Mapping[str, Sequence[str]]
 """Where nodes are killed, by their role or name: crash points, and `ANYWHERE`."""
 ANYWHERE: Final = "anywhere"
 

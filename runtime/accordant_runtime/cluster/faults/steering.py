@@ -6,7 +6,7 @@ most once. Each kind of cluster carries that out: simulated_calls.py and steered
 
 import json
 from collections.abc import Iterable, Sequence
-from typing import Literal, TypeAlias
+from typing import Literal
 
 from accordant_runtime.calls import Calls, Site
 from accordant_runtime.cluster.errors import ClusterFailure
@@ -14,10 +14,10 @@ from accordant_runtime.codec import Codec, CodecError, Json
 from accordant_runtime.contract import Module, NodeId
 from accordant_runtime.integers import show
 
-Fault: TypeAlias = Literal["drop_call", "drop_answer", "delay_call"]
+type Fault = Literal["drop_call", "drop_answer", "delay_call"]
 """The method of `Driver` that has asked for it."""
 
-Faults: TypeAlias = list[tuple[str, Fault]]
+type Faults = list[tuple[str, Fault]]
 """The faults that a node's next calls are to meet, each after the name of an operation."""
 
 

@@ -16,6 +16,7 @@ import sys
 from contextlib import suppress
 from importlib import import_module
 from typing import Final
+lazy import ctypes
 
 import msgspec
 from accordant_common.processes import die_with_parent
@@ -127,7 +128,5 @@ class _Server:
 def _name_process(name: str) -> None:
     """Give this process the node's name, where that can be done; `ps` shows it."""
     if sys.platform == "linux":
-        import ctypes
-
         with suppress(OSError, AttributeError):
             ctypes.CDLL(None).prctl(_SHORT_NAME, name.encode()[:15])

@@ -15,13 +15,13 @@ import tempfile
 from collections.abc import Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
-from typing import Final, TypeAlias
+from typing import Final
 
 from accordant_common.processes import python
 
 from accordant_runtime.cluster.processes.launch import ForkRequest, Launch, encode
 
-Inherited: TypeAlias = tuple[object, ...]
+type Inherited = tuple[object, ...]
 
 _LONGEST_REPLY: Final = 1000
 _MOST_IDLE: Final = 2

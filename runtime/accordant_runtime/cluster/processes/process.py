@@ -9,7 +9,7 @@ from collections import defaultdict
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 from pathlib import Path
-from typing import Any, Final, Literal, TypeAlias
+from typing import Any, Final, Literal
 
 import msgspec
 
@@ -27,7 +27,7 @@ from accordant_runtime.cluster.processes.launch import (
 )
 from accordant_runtime.contract import NodeId
 
-State: TypeAlias = Literal["down", "starting", "up", "paused", "died"]
+type State = Literal["down", "starting", "up", "paused", "died"]
 """`down`: not started, or ended as it was told to; `died`: ended by itself."""
 
 ANSWER_SECONDS: Final = 30.0

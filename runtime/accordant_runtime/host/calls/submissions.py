@@ -15,7 +15,7 @@ from functools import partial
 from math import inf
 from pathlib import Path
 from time import monotonic
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, Metric
 
@@ -40,8 +40,6 @@ from accordant_runtime.services.sql.submission_table import (
 )
 from accordant_runtime.services.sql.transaction import Failure
 from accordant_runtime.wire.calls import Unavailable
-
-T = TypeVar("T")
 
 POLL: Final = 0.2
 """Seconds between two looks at a table in which nothing was due."""
@@ -389,7 +387,7 @@ class _TableThread:
         self._queue: threads.SimpleQueue[Callable[[], None] | None] = threads.SimpleQueue()
         threads.start(self._serve, "submitted requests")
 
-    async def run(self, function: Callable[[SubmissionTable], T]) -> T:
+    async def run[T](self, function: Callable[[SubmissionTable], T]) -> T:
         future = threads.Future[T]()
 
         def work() -> None:

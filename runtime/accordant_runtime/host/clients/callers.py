@@ -39,7 +39,7 @@ from collections.abc import Callable, Hashable, Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 from functools import lru_cache, partial
-from typing import Any, TypeAlias
+from typing import Any
 
 from accordant_runtime.codec import Codec
 from accordant_runtime.contract import Effects, Message, Module, NodeId, Role
@@ -80,8 +80,8 @@ class Waiting:
     only_own: bool = False
 
 
-_ByValues: TypeAlias = dict[Hashable, dict[Waiting, None]]
-_Agree: TypeAlias = Callable[[Message, Message], bool]
+type _ByValues = dict[Hashable, dict[Waiting, None]]
+type _Agree = Callable[[Message, Message], bool]
 
 
 class Callers:

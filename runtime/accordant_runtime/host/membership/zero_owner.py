@@ -13,13 +13,13 @@ import json
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
 from types import CodeType, FunctionType
-from typing import Any, TypeAlias
+from typing import Any
 
 from accordant_runtime.contract import Module, NodeId
 from accordant_runtime.host.config import ClusterConfig, ConfigError
 from accordant_runtime.types import NodeShape, Types
 
-Owners: TypeAlias = Mapping[str, NodeId]
+type Owners = Mapping[str, NodeId]
 """By role, the node that owns the least values."""
 
 

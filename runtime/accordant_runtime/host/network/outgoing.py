@@ -11,7 +11,7 @@ import dataclasses
 from collections import deque
 from collections.abc import Callable, Iterator, Mapping
 from functools import cached_property
-from typing import Any, Final, NamedTuple, TypeAlias
+from typing import Any, Final, NamedTuple
 
 from accordant_runtime.contract import Message, Module, NodeId
 from accordant_runtime.storage.values import ValueCodec
@@ -19,7 +19,7 @@ from accordant_runtime.wire.fragments import Large
 from accordant_runtime.wire.frames import FrameError, head
 from accordant_runtime.wire.links import OVERHEAD, RUN_SIZE, WINDOW, LinkError
 
-Note: TypeAlias = Callable[[object, object], None]
+type Note = Callable[[object, object], None]
 """Adds a note to the next commit, or deletes it if the value is None."""
 
 OUTBOX: Final = "outbox"

@@ -9,10 +9,12 @@ from pathlib import Path
 from typing import Any, Final, NamedTuple
 
 from prometheus_client.core import GaugeMetricFamily, Metric
+lazy from cryptography import x509
 
 from accordant_runtime.contract import NodeId
 from accordant_runtime.host.config import ConfigError, TlsFiles
 from accordant_runtime.host.security.tls import check_certificate, configured
+lazy from accordant_runtime.host.security.certificates import AUTHORITY, is_issuer
 
 NOTICE: Final = 30 * 86400.0
 """Seconds before expiry at which warnings begin, or a third of the lifetime if that is less."""
@@ -73,9 +75,6 @@ class Credentials:
 
     def _parse(self) -> dict[str, _Validity]:
         """Return the periods of the node's certificate and of the CA that has issued it."""
-        from cryptography import x509  # slow to import, and not needed without TLS
-
-        from accordant_runtime.host.security.certificates import AUTHORITY, is_issuer
 
         def validity(path: Path, name: str, certificate: x509.Certificate) -> _Validity:
             start, end = certificate.not_valid_before_utc, certificate.not_valid_after_utc

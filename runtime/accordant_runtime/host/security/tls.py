@@ -11,7 +11,7 @@ import ssl
 from collections.abc import Mapping
 from contextlib import suppress
 from pathlib import Path
-from typing import Any, Final, Self, TypeVar, cast
+from typing import Any, Final, Self, cast
 
 from accordant_runtime.contract import NodeId
 from accordant_runtime.host.config import Address, ConfigError, TlsFiles
@@ -25,7 +25,6 @@ CLIENT: Final = "client"
 ADMIN: Final = "admin"
 """The kinds of certificates."""
 
-_Context = TypeVar("_Context", bound=ssl.SSLContext)
 _REJECTED: Final = re.compile(r"ALERT_(\w*CERTIFICATE\w*|UNKNOWN_CA|DECRYPT_ERROR)$")
 
 
@@ -39,7 +38,9 @@ def client_context(files: TlsFiles, name: str, kind: str = CLIENT) -> ssl.SSLCon
     return configured(ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT), files, name, kind)
 
 
-def configured(context: _Context, files: TlsFiles, node: NodeId, kind: str = NODE) -> _Context:
+def configured[Context: ssl.SSLContext](
+    context: Context, files: TlsFiles, node: NodeId, kind: str = NODE
+) -> Context:
     """Load the CA and a certificate into a new context; `ConfigError` if a file is no good."""
     context.check_hostname = False  # whom the certificate is for is checked by `certified`
     context.verify_mode = ssl.CERT_REQUIRED

@@ -7,7 +7,7 @@ services/identity.py admits such an upgrade, like one after a full stop, if the 
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import Any, NamedTuple, TypeAlias
+from typing import Any, NamedTuple
 
 from accordant_runtime.contract import Module, Role, Write
 from accordant_runtime.groups import group_of, service_of
@@ -31,7 +31,7 @@ from accordant_runtime.services.identity import (
 from accordant_runtime.services.snapshots import Reading
 from accordant_runtime.versions import MigrationError, rows_of, upgrade_from, upgrades
 
-Located: TypeAlias = Mapping[str, tuple[object, Path]]
+type Located = Mapping[str, tuple[object, Path]]
 """By label, a place and the directory from which a path starts."""
 
 

@@ -9,7 +9,7 @@ from collections.abc import Callable, Collection, Mapping
 from contextlib import suppress
 from hashlib import sha256
 from pathlib import Path
-from typing import Final, TypeAlias
+from typing import Final
 
 import msgspec
 from accordant_common.files import write_atomically
@@ -21,7 +21,7 @@ from accordant_runtime.replicated.user_objects import encoding as state
 from accordant_runtime.replicated.user_objects.objects import ObjectMachine
 from accordant_runtime.replicated.user_objects.shapes import ATOMS, STANDARD
 
-Digests: TypeAlias = dict[str, tuple[bytes, bool]]
+type Digests = dict[str, tuple[bytes, bool]]
 """By attribute: the digest of its value, and whether `__init__` creates it."""
 
 GRACE: Final = 3.0

@@ -13,11 +13,11 @@ still, may have held it back for any time, and its clients are gone.
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 from struct import Struct
-from typing import Final, TypeAlias
+from typing import Final
 
 import msgspec
 
-Arguments: TypeAlias = list[bytes]
+type Arguments = list[bytes]
 """One command. Its meaning is up to the state machine."""
 
 _HEADER: Final = Struct(">BQQQQ")  # length of the name, incarnation, number, floor, time

@@ -8,10 +8,10 @@ began, between two entries. If the disk is full, the log stays until it has grow
 import asyncio
 from math import inf
 from random import uniform
-from typing import Final, Generic
+from typing import Final
 
 from accordant_runtime.host.application import HostError, Node, RequestError
-from accordant_runtime.replicated.log.machine import Capture, M, Snapshots
+from accordant_runtime.replicated.log.machine import Capture, Snapshots, StateMachine
 from accordant_runtime.replicated.log.snapshot_files import Files
 from accordant_runtime.replicated.tuning import Tuning
 
@@ -23,7 +23,7 @@ _LENT: Final = 3
 """So many times its limit the log may have while another node gets this one's state."""
 
 
-class Compactor(Generic[M]):
+class Compactor[M: StateMachine]:
     """Counts how much log there is since the last image, and makes the next one."""
 
     def __init__(

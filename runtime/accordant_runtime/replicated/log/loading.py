@@ -3,16 +3,16 @@
 import asyncio
 from collections import deque
 from collections.abc import Callable
-from typing import Any, Final, Generic
+from typing import Any, Final
 
-from accordant_runtime.replicated.log.machine import M, Snapshots
+from accordant_runtime.replicated.log.machine import Snapshots, StateMachine
 from accordant_runtime.replicated.log.slices import Slices
 from accordant_runtime.replicated.log.snapshot_files import Files
 
 _SLICE: Final = 0.02
 
 
-class Loading(Generic[M]):
+class Loading[M: StateMachine]:
     """One state that is being read, and the outputs of the protocol that belong after it.
 
     `done` is called with its machine when it is whole, and `later` then with each of the outputs in

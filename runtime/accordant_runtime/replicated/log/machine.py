@@ -1,7 +1,7 @@
 """The interface between replication and a state machine, with its snapshot format."""
 
 from collections.abc import Sequence
-from typing import Any, Protocol, TypeVar
+from typing import Any, Protocol
 
 from accordant_runtime.replicated.log.batch import Applied, Arguments, Header
 from accordant_runtime.replicated.log.snapshot_files import File, Files
@@ -25,9 +25,6 @@ class StateMachine(Protocol):
         """Answer commands that change nothing."""
 
 
-M = TypeVar("M", bound=StateMachine)
-
-
 class Capture(Protocol):
     """A machine's state at one index. The machine may change while it is written."""
 
@@ -38,7 +35,7 @@ class Capture(Protocol):
         """Release the state."""
 
 
-class Snapshots(Protocol[M]):
+class Snapshots[M: StateMachine](Protocol):
     """Creates, saves and restores machines. Reading raises `ImageError` for a bad snapshot."""
 
     def empty(self, index: int) -> M:

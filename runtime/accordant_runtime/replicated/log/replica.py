@@ -2,18 +2,18 @@
 
 import asyncio
 from collections.abc import Callable, Sequence
-from typing import Any, Generic
+from typing import Any
 
 from accordant_runtime.host.application import Node
 from accordant_runtime.replicated.log.batch import Arguments, Header
 from accordant_runtime.replicated.log.compaction import Compactor
 from accordant_runtime.replicated.log.loading import Loading
-from accordant_runtime.replicated.log.machine import M, Snapshots
+from accordant_runtime.replicated.log.machine import Snapshots, StateMachine
 from accordant_runtime.replicated.log.snapshot_files import Files
 from accordant_runtime.replicated.tuning import Tuning
 
 
-class Replica(Generic[M]):
+class Replica[M: StateMachine]:
     """The machine, and what hands its state over.
 
     `send` sends bytes to the service on another node. `restored` is called when the node goes on

@@ -33,7 +33,7 @@ from itertools import count
 from math import inf
 from struct import Struct
 from struct import error as struct_error
-from typing import Any, Final, Generic, cast
+from typing import Any, Final, cast
 
 from prometheus_client import Counter
 
@@ -51,7 +51,7 @@ from accordant_runtime.replicated.log.batch import (
 )
 from accordant_runtime.replicated.log.clock import Clock
 from accordant_runtime.replicated.log.disk_space import Disk
-from accordant_runtime.replicated.log.machine import M, Snapshots
+from accordant_runtime.replicated.log.machine import Snapshots, StateMachine
 from accordant_runtime.replicated.log.members import is_member, voters
 from accordant_runtime.replicated.log.pace import Pace
 from accordant_runtime.replicated.log.replica import Replica
@@ -127,7 +127,7 @@ class _Remote:
 _MOST_FORWARDED: Final = 10_000
 
 
-class Service(ABC, Generic[M]):
+class Service[M: StateMachine](ABC):
     """The service on one node. A subclass serves clients, and passes their commands to `_take`."""
 
     title: str  # for messages
@@ -175,7 +175,7 @@ class Service(ABC, Generic[M]):
     def _changed(self) -> None:
         """React to an applied entry or a restored snapshot, before clients are answered."""
 
-    def _applying(self, index: int, header: Header, body: object) -> None:
+    def _applying(self, index: int, header: Header, body: object) -> None:  # noqa: B027  optional
         """Prepare for a batch that is about to be applied."""
 
     def _time(self) -> int:

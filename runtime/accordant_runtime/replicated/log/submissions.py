@@ -6,12 +6,11 @@ What a leader has in its log stays there as long as its term; of another term, n
 """
 
 from collections.abc import Callable
-from typing import TypeAlias
 
 from accordant_runtime.host.application import RequestError
 from accordant_runtime.replicated.log.batch import Header
 
-BatchId: TypeAlias = tuple[str, int, int]
+type BatchId = tuple[str, int, int]
 """Node, incarnation and number."""
 
 

@@ -15,7 +15,7 @@ from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import suppress
 from pathlib import Path
 from time import monotonic
-from typing import Final, TypeAlias, TypeVar
+from typing import Final
 
 from accordant_runtime.calls import Values
 from accordant_runtime.codec import CodecError, Json
@@ -55,10 +55,8 @@ _COMMAND_BYTES: Final = 256 * 1024
 LARGEST_CALL = LIMIT - 1024
 """The bytes that a frame of the client protocol has left for a call."""
 
-_Queued: TypeAlias = list[tuple[Json, asyncio.Future[Outcome | Exception]]]
-_Kind: TypeAlias = type[commands.Read | commands.Write]
-_Calls = TypeVar("_Calls", bound=commands.Calls)
-_Answer = TypeVar("_Answer", bound=commands.Answer)
+type _Queued = list[tuple[Json, asyncio.Future[Outcome | Exception]]]
+type _Kind = type[commands.Read | commands.Write]
 
 
 async def connect(declaration: Declaration, place: str, caller: Caller) -> Connection:
@@ -233,11 +231,13 @@ class _Client:
                 if not answer.done():
                     answer.set_result(outcome)
 
-    def _calls(self, kind: type[_Calls], calls: list[Json]) -> _Calls:
+    def _calls[Calls: commands.Calls](self, kind: type[Calls], calls: list[Json]) -> Calls:
         spec = self._declaration.module.SPEC_SHA256
         return kind(spec, self.instance, self._caller.keep_outputs, calls)
 
-    async def _ask(self, request: Request, expected: type[_Answer]) -> _Answer:
+    async def _ask[Answer: commands.Answer](
+        self, request: Request, expected: type[Answer]
+    ) -> Answer:
         """Return the answer to a request, which is executed at most once."""
         uses_state = isinstance(request, commands.Calls)
         name, since = self._declaration.name, monotonic() - _AVOIDED
@@ -293,7 +293,7 @@ class _Client:
                 data=commands.encode_request(request),
             )
         try:
-            return commands.decode_reply(request, "".join((*pieces, last)))
+            return commands.decode_reply("".join((*pieces, last)))
         except commands.UnknownTag as error:
             raise ClientError(str(error)) from None
 
@@ -303,7 +303,7 @@ class _Client:
         restores = self._restores
         reply = await self._exchange(channel, commands.Describe())
         about = reply.answer.about if isinstance(reply.answer, commands.Described) else None
-        index = before if reply.index is None else reply.index
+        index = reply.index
         is_same_state = about is not None and about.identity.instance == self.instance
         is_news = self._stopped is None and restores == self._restores
         if is_same_state and index < before and is_news:

@@ -4,12 +4,8 @@ A command is `[format, kind, seed, JSON]`, and its kind is the tag of its reques
 codec.py. Logs hold these bytes, and servers and callers of different releases exchange them, so
 only a request that earlier releases lack has a later format.
 
-A reply is an object with the tag `kind`, and with `kinds` for the outcomes of calls. A server also
-passes on the replies of other servers, so it cannot know the release of their reader. The tags
-therefore stand beside the fields that earlier releases read, which ignore them.
-
-A reply also has the `index` of the last applied entry, and the `result` or the reason why it was
-`refused`.
+A reply is an object with the tag `kind`, and with `kinds` for the outcomes of calls. It also has
+the `index` of the last applied entry, and the `result` or the reason why it was `refused`.
 
 These are the stored formats. A server stops at an entry or snapshot of another one.
 
@@ -32,7 +28,7 @@ own module. Its array then ends with their nodes.
 """
 
 import json
-from typing import ClassVar, Final, TypeAlias
+from typing import ClassVar, Final
 
 import msgspec
 from msgspec import Struct
@@ -45,10 +41,7 @@ FORMAT: Final = b"service 1"
 UPGRADE_FORMAT: Final = b"service 2"
 REGISTER_FORMAT: Final = b"service 3"
 
-REGISTERS: Final = "service with spellings"
-"""Callers and servers of 0.9.0 send `Register` only if each server announces this."""
-
-Nodes: TypeAlias = dict[str, tuple[NodeId, ...]]
+type Nodes = dict[str, tuple[NodeId, ...]]
 
 
 class About(Struct, frozen=True):
@@ -124,7 +117,7 @@ class ReadState(Calls, frozen=True):
 
 
 class Register(_Request, frozen=True):
-    """Offers spellings. Its outcome has their entries, and is missing if a server is too old."""
+    """Offers spellings. Its outcome has their entries."""
 
     kind = b"register"
     format = REGISTER_FORMAT
@@ -134,7 +127,7 @@ class Register(_Request, frozen=True):
     are_stored: bool
 
 
-Request: TypeAlias = Register | Describe | Adopt | Upgrade | Read | Write | ReadState
+type Request = Register | Describe | Adopt | Upgrade | Read | Write | ReadState
 
 REQUESTS: Final[dict[tuple[bytes, bytes], type[Request]]] = {
     (one.format, one.kind): one
@@ -184,7 +177,7 @@ class Refused(_Tagged, frozen=True):
     reason: str
 
 
-Outcome: TypeAlias = Returned | Failed | Refused
+type Outcome = Returned | Failed | Refused
 
 
 class Described(_Tagged, frozen=True):
@@ -209,14 +202,14 @@ class WholeState(_Tagged, frozen=True):
     outputs: list[Json]
 
 
-Answer: TypeAlias = Described | Outcomes | WholeState | Refused
+type Answer = Described | Outcomes | WholeState | Refused
 
 
 class Reply(Struct, frozen=True):
-    """An answer, and the index of the latest applied entry, which the first release omits."""
+    """An answer, and the index of the latest applied entry."""
 
     answer: Answer
-    index: int | None
+    index: int
 
 
 def encode_reply(reply: Reply) -> bytes:
@@ -235,11 +228,9 @@ def encode_reply(reply: Reply) -> bytes:
     return json.dumps(data).encode()
 
 
-def decode_reply(request: Request, text: str) -> Reply:
-    """Undo `encode_reply`, for the reply to a request. Raises `UnknownTag`."""
+def decode_reply(text: str) -> Reply:
+    """Undo `encode_reply`. Raises `UnknownTag`."""
     data = json.loads(text)
-    if "kind" not in data:
-        data |= _tags_of_earlier_release(request, data)
     answer: Answer
     match data["kind"]:
         case Described.kind:
@@ -252,7 +243,7 @@ def decode_reply(request: Request, text: str) -> Reply:
             answer = Refused(data["refused"])
         case unknown:
             raise UnknownTag(unknown)
-    return Reply(answer, data.get("index"))
+    return Reply(answer, data["index"])
 
 
 class UnknownTag(ValueError):
@@ -281,15 +272,3 @@ def _decode_outcome(kind: str, data: Json) -> Outcome:
         case Refused.kind:
             return Refused(data["refused"])
     raise UnknownTag(kind)
-
-
-def _tags_of_earlier_release(request: Request, data: Json) -> dict[str, Json]:
-    """Return the tags of a reply that was made by a server which writes none."""
-    if "refused" in data:
-        return {"kind": Refused.kind}
-    if isinstance(request, ReadState):
-        return {"kind": WholeState.kind}
-    if isinstance(request, Calls):
-        kinds: dict[type, str] = {list: Returned.kind, str: Failed.kind, dict: Refused.kind}
-        return {"kind": Outcomes.kind, "kinds": [kinds[type(one)] for one in data["result"]]}
-    return {"kind": Described.kind}

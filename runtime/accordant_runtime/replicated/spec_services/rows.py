@@ -5,7 +5,7 @@ as it does in a database, and what it reads and writes is converted.
 """
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from typing import Any, NamedTuple, TypeAlias
+from typing import Any, NamedTuple
 
 from accordant_runtime.calls import Values
 from accordant_runtime.codec import Json
@@ -16,7 +16,7 @@ from accordant_runtime.services.lazy_variables import ABSENT, Loader
 from accordant_runtime.services.sql.tables import Keys, Table, by_variable, tables_of
 from accordant_runtime.types import BoolShape, IntegerShape, MapShape, SetShape, Shape
 
-Rows: TypeAlias = dict[tuple[str, Values], object]
+type Rows = dict[tuple[str, Values], object]
 """The latest write to each variable and keys, unless it has restored the initial value."""
 
 

@@ -33,7 +33,6 @@ from accordant_runtime.replicated.log.batch import Arguments, Header
 from accordant_runtime.replicated.log.members import learners, voters
 from accordant_runtime.replicated.log.service import Service
 from accordant_runtime.replicated.spec_services.commands import (
-    REGISTERS,
     REQUESTS,
     Adopt,
     Request,
@@ -88,9 +87,7 @@ class Server(Service[Machine]):
 
     def __init__(self, modules: Mapping[str, Module], name: str, options: Tuning) -> None:
         super().__init__(options, Snapshots(modules, name))
-        self.operations = dict.fromkeys(
-            ("service", REGISTERS), sessions.Operation(self._serve, (CLIENT,))
-        )
+        self.operations = {"service": sessions.Operation(self._serve, (CLIENT,))}
         self._name = name
         steps = (
             _step(old, new, upgrade.digest)
@@ -98,7 +95,7 @@ class Server(Service[Machine]):
             for old, upgrade in upgrades(module).items()
             if name in upgrade.changed_services
         )
-        self._versions = {"": [*modules, *steps, REGISTERS]}  # by server; "" is this one
+        self._versions = {"": [*modules, *steps]}  # by server; "" is this one
         self._last = 0, unslewed_ns()  # the service's time, and when it was applied here
         self._term: object = None
         self._offset = 0

@@ -27,7 +27,7 @@ from functools import cached_property
 from hashlib import sha256
 from itertools import chain
 from types import SimpleNamespace
-from typing import Any, Final, TypeAlias, cast
+from typing import Any, Final, cast
 
 import msgspec
 
@@ -46,7 +46,7 @@ from accordant_runtime.replicated.user_objects.shapes import (
 DEEPEST: Final = 100
 """How deeply tuples and other immutable values may be nested directly."""
 
-Omitted: TypeAlias = dict[tuple[type, str], object]
+type Omitted = dict[tuple[type, str], object]
 """By class and field: the defaults that an encoding for comparing has left out."""
 
 _MARK: Final = b"\xc1"  # which begins no payload

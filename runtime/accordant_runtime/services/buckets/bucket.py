@@ -15,7 +15,7 @@ from contextlib import suppress
 from functools import partial
 from itertools import islice
 from threading import Thread
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from accordant_runtime.calls import Values
 from accordant_runtime.services.buckets.object_store import Store
@@ -38,14 +38,12 @@ LEASE = 1.0
 _OWN_FIELDS: Final = ("layout", "operations", "settled")
 """What `IDENTITY` has beside the fields of an `Identity`."""
 
-_T = TypeVar("_T")
-
 
 class Refused(Unknown):
     """A failure that is not expected to pass. It stops a start without another attempt."""
 
 
-def persistently(step: Callable[..., _T], *arguments: object) -> _T:
+def persistently[T](step: Callable[..., T], *arguments: object) -> T:
     """Take a step of the start, which must be idempotent, in up to six attempts."""
     for attempt in range(5):
         try:
@@ -288,9 +286,9 @@ def _content(identity: Identity, own: dict[str, Any]) -> bytes:
     return json.dumps(json.loads(identity.text) | own, indent=2).encode() + b"\n"
 
 
-async def _in_thread(work: Callable[[], _T]) -> _T:
+async def _in_thread[T](work: Callable[[], T]) -> T:
     """Do blocking work in a thread for which, unlike for a pool's, the process does not wait."""
-    future: Future[_T] = Future()
+    future: Future[T] = Future()
 
     def run() -> None:
         if future.set_running_or_notify_cancel():

@@ -5,7 +5,7 @@ from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import replace
 from functools import partial
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from accordant_runtime import threads
 from accordant_runtime.services import places
@@ -23,8 +23,6 @@ from accordant_runtime.services.sql.database_urls import scheme
 from accordant_runtime.services.sql.tables import table_name
 from accordant_runtime.services.sql.transaction import Unusable
 
-T = TypeVar("T")
-
 _STORE_SECONDS: Final = 2.0
 """How long a new connection waits for the records. They are still written afterwards."""
 
@@ -33,7 +31,7 @@ class CopyRefused(BrokenPlace):
     """A service was not opened, since it would have mixed copies with originals."""
 
 
-async def in_thread(work: Callable[[], T]) -> T:
+async def in_thread[T](work: Callable[[], T]) -> T:
     """Run what may block. The end of the program does not wait for it."""
     result = threads.Future[T]()
     threads.start(partial(threads.settle, result, work), "accordant partners")

@@ -7,7 +7,7 @@ decisions. Earlier versions keep it without reading it. It has no password.
 import ipaddress
 import socket
 from collections.abc import Mapping
-from typing import Annotated, Final, Literal, TypeAlias
+from typing import Annotated, Final, Literal
 
 import msgspec
 from msgspec.structs import replace
@@ -16,7 +16,7 @@ from accordant_runtime.services.copies.rule import Mark
 
 KEY: Final = "places"
 
-Kind: TypeAlias = Literal["postgresql", "sqlite", "file", "raft", "s3"]
+type Kind = Literal["postgresql", "sqlite", "file", "raft", "s3"]
 
 _KEPT: Final = 4
 """So many local addresses are kept, and as many others."""

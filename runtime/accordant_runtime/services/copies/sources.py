@@ -3,7 +3,7 @@
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
-from typing import Protocol, TypeAlias
+from typing import Protocol
 
 from msgspec.structs import replace
 
@@ -23,7 +23,7 @@ from accordant_runtime.services.sql.database import PATIENCE
 from accordant_runtime.services.sql.outcomes import Committed, Draft, commit
 from accordant_runtime.services.sql.transaction import Database, Statement, statement
 
-Change: TypeAlias = Callable[[Record], Record]
+type Change = Callable[[Record], Record]
 
 
 @dataclass(frozen=True, slots=True)

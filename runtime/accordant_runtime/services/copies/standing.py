@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
-from typing import Final, TypeAlias, TypeVar
+from typing import Final
 
 from msgspec.structs import replace
 
@@ -19,16 +19,13 @@ from accordant_runtime.services.copies.records import Address, Entry, Record, Si
 from accordant_runtime.services.copies.rule import Found, Kin, Mark, Standing, marked, standing
 from accordant_runtime.services.copies.sources import Member, Source, View
 
-K = TypeVar("K")
-T = TypeVar("T")
-
 LOOK_SECONDS = 4.0
 """The limit for all looks that are made at once."""
 
 _SILENCE_KEPT: Final = 30.0
 """Seconds for which a silent address is not tried again, since each attempt delays a connection."""
 
-Answers: TypeAlias = Mapping[Address, View | Found]
+type Answers = Mapping[Address, View | Found]
 
 
 @dataclass(frozen=True, slots=True)
@@ -62,7 +59,7 @@ class Finding:
         return f". The login at {self.address} failed; an entry in ~/.pgpass lets it be checked"
 
 
-def at_once(
+def at_once[K, T](
     looks: Mapping[K, Callable[[], T]], seconds: float = LOOK_SECONDS
 ) -> dict[K, T | Found]:
     """Make some looks in threads. One that takes too long is left to end by itself."""

@@ -26,7 +26,7 @@ import struct
 from collections.abc import Iterator, Mapping, Sequence, Set
 from functools import lru_cache
 from itertools import count
-from typing import Final, NamedTuple, TypeAlias
+from typing import Final, NamedTuple
 
 import msgspec
 
@@ -163,7 +163,7 @@ class ForEach(str):
 
 _TYPES: Final[Mapping[type, str]] = {list: "text[]", Json: "jsonb", ForEach: "jsonb"}
 
-Form: TypeAlias = tuple[str, tuple[type, ...]]
+type Form = tuple[str, tuple[type, ...]]
 """A statement's text, and the class of each of its values."""
 
 

@@ -7,12 +7,12 @@ then relies on nothing that is set in a session, and leaves nothing there.
 import re
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
-from typing import Final, TypeAlias
+from typing import Final
 from urllib.parse import quote
 
 from accordant_runtime.services.sql.transaction import Result, Statement, Unusable
 
-Run: TypeAlias = Callable[[Sequence[Statement]], list[Result]]
+type Run = Callable[[Sequence[Statement]], list[Result]]
 
 _PREFERRED: Final = {
     # These free the locks of a paused client.

@@ -8,7 +8,7 @@ import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import closing, contextmanager
 from pathlib import Path
-from typing import Final, TypeAlias
+from typing import Final
 
 from accordant_runtime.contract import Role
 from accordant_runtime.services.connection import Caller, Connection, ServiceError
@@ -34,7 +34,7 @@ from accordant_runtime.services.sql.transaction import (
 from accordant_runtime.services.sql_views.view_dialects import SQLiteViews
 from accordant_runtime.storage.locations import Locations
 
-Opener: TypeAlias = Callable[[], sqlite3.Connection | None]
+type Opener = Callable[[], sqlite3.Connection | None]
 """Opens a connection through an application's library, or returns None if ours must do. Raises
 `Unusable` and `sqlite3.Error`."""
 

@@ -19,7 +19,7 @@ compiler/accordant/validation/indexing/searches.py states. Change both together.
 
 from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
-from typing import Any, Final, Literal, NamedTuple, Protocol, TypeAlias
+from typing import Any, Final, Literal, NamedTuple, Protocol
 
 import msgspec
 
@@ -30,10 +30,10 @@ from accordant_runtime.services.indexing.index_positions import Range
 from accordant_runtime.services.sql.tables import Keys, digest, dumps, normal
 from accordant_runtime.services.sql.transaction import Failure, Unreadable
 
-Change: TypeAlias = tuple[str, Keys]
+type Change = tuple[str, Keys]
 """The variable and keys of a row that was written."""
 
-Query: TypeAlias = tuple[int, list[Any], int, list[tuple[str, Any]]]
+type Query = tuple[int, list[Any], int, list[tuple[str, Any]]]
 """An index, a group, how many parts of the key precede the bounds, and those."""
 
 UNKEPT: Final = ("sum", "rows")

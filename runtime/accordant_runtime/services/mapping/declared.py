@@ -1,16 +1,18 @@
 """What the user writes to put a service into the application's database."""
 
-from typing import TYPE_CHECKING, Any, Final, Literal, Self, TypeAlias, get_args
+from typing import Any, Final, Literal, Self, get_args
 
-if TYPE_CHECKING:
-    from accordant_runtime.load import ModuleLike
-    from accordant_runtime.services.declaration import Declaration
-    from accordant_runtime.services.mapping.rows import Rows
+lazy from accordant_runtime.load import ModuleLike, load
+lazy from accordant_runtime.services.declaration import Declaration
+lazy from accordant_runtime.services.mapping.own_models import declare
+lazy from accordant_runtime.services.mapping.rows import Rows
+lazy from accordant_runtime.services.mapping.write_guard import protect
+lazy from accordant_runtime.services.snapshots import Reading
 
 SCHEME: Final = "tables"
 """The URL `tables:MODULE:NAME` stands for the `Tables` of that name."""
 
-Rule: TypeAlias = Literal["audit", "guard", "models"]
+Rule = Literal["audit", "guard", "models"]
 
 
 class Tables:
@@ -33,10 +35,6 @@ class Tables:
         `owner` is the label of a Django app, or SQLAlchemy's `MetaData`. Call it where your own
         models are defined. Your migrations then create those tables.
         """
-        from accordant_runtime.load import load
-        from accordant_runtime.services.mapping.own_models import declare
-        from accordant_runtime.services.snapshots import Reading
-
         loaded: Any = load(module, prefer_imported=True)
         if service not in loaded.SERVICES:
             known = ", ".join(loaded.SERVICES) or "none"
@@ -72,8 +70,6 @@ def migrated_tables(tables: Tables) -> set[str]:
 
 def guard_writes(declaration: Declaration, tables: Tables) -> None:
     """Keep the ORM of this process from changing the mapped columns."""
-    from accordant_runtime.services.mapping.write_guard import protect
-
     protect(declaration, tables, tables._waived)
 
 

@@ -3,17 +3,17 @@
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass
 from enum import Enum
-from typing import Any, Final, NamedTuple, Protocol, TypeAlias
+from typing import Any, Final, NamedTuple, Protocol
 
 from accordant_runtime.services.mapping.models import Convert, Field, Kind, Model
 from accordant_runtime.services.mapping.statements import Constant, Expression, Term
 from accordant_runtime.services.sql.transaction import Failure, Result, Statement
 
-Wire: TypeAlias = Any
+type Wire = Any
 """A value as a statement takes and returns it: text in PostgreSQL. NULL is None."""
 
-Row: TypeAlias = tuple[Wire, ...]
-Run: TypeAlias = Callable[[Sequence[Statement]], list[Result]]
+type Row = tuple[Wire, ...]
+type Run = Callable[[Sequence[Statement]], list[Result]]
 
 WRITING_BLOCK: Final = "DO /* write */"
 """The beginning of a block whose errors may be about rows, as those of a write are."""

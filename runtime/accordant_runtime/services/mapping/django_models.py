@@ -61,7 +61,7 @@ class Django:
             schema=schema or None,
             table=_unescaped(table),
             fields=fields,
-            primary_key=[field.name for field in getattr(options, "pk_fields", [options.pk])],
+            primary_key=[field.name for field in options.pk_fields],
             no_delete=_no_delete(model),
             hooks=_hooks(model),
             parents=[*map(_parent, options.get_parent_list())],
@@ -244,8 +244,8 @@ def _default(field: Any) -> Callable[[], object] | None:
     if field.has_default():
         return lambda: call_and_close(field.get_default)
     # `db_returning` depends on the database `default`, which may be another one.
-    has_db_default = getattr(field, "db_default", _models.NOT_PROVIDED) is not _models.NOT_PROVIDED
-    is_left_to_database = getattr(field, "generated", False) or has_db_default or field.db_returning
+    has_db_default = field.db_default is not _models.NOT_PROVIDED
+    is_left_to_database = field.generated or has_db_default or field.db_returning
     # A field that fills itself when it is saved, like a slug, would not stay empty.
     if is_left_to_database or _fills_itself(field) or field.get_default() is None:
         return None

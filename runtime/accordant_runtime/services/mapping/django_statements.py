@@ -31,11 +31,6 @@ _models: Final[Any] = import_module("django.db.models")
 _expressions: Final[Any] = import_module("django.db.models.expressions")
 _sql: Final[Any] = import_module("django.db.models.sql")
 
-_PLACEHOLDER: Final = (
-    "get_placeholder_sql" if import_module("django").VERSION >= (6, 1) else "get_placeholder"
-)
-"""The method of a field that this version of Django calls. A field may have both."""
-
 _DOLLAR: Final = "\0"
 """This stands for `$` in a name, which Django refuses for fear of an injection through an alias."""
 
@@ -124,16 +119,14 @@ class DjangoBuilder:
         """The field sees an expression, as it does in `update(name=F("other"))`."""
         source = field.source
         arguments = _expressions.RawSQL("%s", [term], source), self._compiler, self._connection
-        owners: Any = (kind for kind in type(source).__mro__ if _PLACEHOLDER in vars(kind))
+        owners: Any = (kind for kind in type(source).__mro__ if "get_placeholder_sql" in vars(kind))
         if not field.uses_sql or (owner := next(owners, None)) is None:
             return self._expression(term)
-        method = getattr(source, _PLACEHOLDER)
+        method = source.get_placeholder_sql
         # Django derives the newer method from a class's older one, but then unescapes each `%%`.
         is_derived = getattr(method, "__qualname__", "").startswith("Field.__init_subclass__")
         if is_derived:
             return _expressions.RawSQL(owner.get_placeholder(source, *arguments), [term])
-        if _PLACEHOLDER == "get_placeholder":
-            return _expressions.RawSQL(method(*arguments), [term])
         return _expressions.RawSQL(*method(*arguments))
 
 

@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from enum import Enum
 from functools import cached_property
-from typing import Any, NamedTuple, TypeAlias
+from typing import Any, NamedTuple
 
 from accordant_runtime.payloads import unpack
 from accordant_runtime.services.mapping.columns import Column
@@ -30,7 +30,7 @@ from accordant_runtime.services.sql.tables import Keys
 from accordant_runtime.services.sql.transaction import Statement, Violation
 from accordant_runtime.types import ClassShape, TupleShape, assembled, components
 
-RowId: TypeAlias = tuple[Any, ...]
+type RowId = tuple[Any, ...]
 """The spec's values in the key columns of a row, in the table's order."""
 
 
@@ -41,7 +41,7 @@ class Group(NamedTuple):
     parts: Sequence[Part]
 
 
-Part: TypeAlias = Column | Group
+type Part = Column | Group
 
 
 def columns_of(part: Part) -> Iterator[Column]:

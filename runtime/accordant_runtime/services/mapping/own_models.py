@@ -24,6 +24,7 @@ from accordant_runtime.services.sql.tables import tables_of
 from accordant_runtime.services.sql.transaction import Database, pages
 from accordant_runtime.services.stored_identity import MAPPED_FORMAT, Identity
 from accordant_runtime.types import TupleShape
+lazy from accordant_runtime.django_fields import RowId
 
 MARK: Final = "accordant"
 """The key in the `info` of such a table of SQLAlchemy."""
@@ -54,8 +55,6 @@ def declare(declaration: Declaration, mapped: Collection[str], owner: Any) -> se
 
 
 def _django_entries(name: str, table: str, app_label: str) -> None:
-    from accordant_runtime.django_fields import RowId
-
     models = import_module("django.db.models")
     fields = {"id": RowId(primary_key=True), "key": models.TextField(), "value": models.TextField()}
     _django_model(name, table, app_label, fields)

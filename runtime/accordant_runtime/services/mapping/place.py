@@ -11,12 +11,13 @@ from functools import partial, reduce
 from importlib import import_module
 from importlib.util import find_spec
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import msgspec
 
 from accordant_runtime.contract import Role
 from accordant_runtime.groups import service_of
+from accordant_runtime.libraries import require_supported
 from accordant_runtime.services.connection import Caller, Connection, ServiceError
 from accordant_runtime.services.declaration import Declaration
 from accordant_runtime.services.engines import sqlite as sqlite_engine
@@ -60,9 +61,11 @@ from accordant_runtime.services.sql.tables import digest, table_name
 from accordant_runtime.services.sql.transaction import Failure, Unusable
 from accordant_runtime.services.sql_views.view_dialects import PostgreSQLViews, SQLiteViews
 from accordant_runtime.user_modules import import_user_module, located, missing_module
-
-if TYPE_CHECKING:  # it needs psycopg
-    from accordant_runtime.services.mapping.sessions import Sessions
+lazy from accordant_runtime.services.engines.postgresql import Server, of_service, snapshot
+lazy from accordant_runtime.services.mapping.django_models import Django
+lazy from accordant_runtime.services.mapping.postgresql import SETTINGS, PostgreSQL, earlier_schema
+lazy from accordant_runtime.services.mapping.sessions import Sessions
+lazy from accordant_runtime.services.mapping.sqlalchemy_tables import SQLAlchemy
 
 
 async def connect(declaration: Declaration, place: str | Tables, caller: Caller) -> Connection:
@@ -82,9 +85,6 @@ async def connect(declaration: Declaration, place: str | Tables, caller: Caller)
             dialect = sqlite.SQLite(file.run)
             inner = kind(declaration, tables, library, file, dialect, caller, neighbours)
             return await MappedConnection(inner, url).opened(SQLiteViews())
-        from accordant_runtime.services.engines.postgresql import of_service
-        from accordant_runtime.services.mapping.postgresql import SETTINGS, PostgreSQL
-
         server = of_service(declaration, url, SETTINGS)
         postgresql = PostgreSQL(server, opener_of(url), library.adapters, locks=locks)
         beside = _url(tables, library)  # with sessions of its own
@@ -244,12 +244,10 @@ def resolved(place: str | Tables) -> tuple[Tables, Library]:
     models = [rows.model for rows in tables.variables.values()]
     library: Library
     if all(map(is_of_django, models)):
-        from accordant_runtime.services.mapping.django_models import Django
-
+        require_supported("django", Misfit)
         library = Django(tables.database, models)
     elif "sqlalchemy" in sys.modules and not any(map(is_of_django, models)):
-        from accordant_runtime.services.mapping.sqlalchemy_tables import SQLAlchemy
-
+        require_supported("sqlalchemy", Misfit)
         library = SQLAlchemy(tables.database)
     else:
         raise Misfit(
@@ -315,8 +313,6 @@ def _url(tables: Tables, library: Library) -> str:
 
 def sessions_of(tables: Tables, library: Library) -> Sessions:
     """Return a library's connections to PostgreSQL."""
-    from accordant_runtime.services.mapping.postgresql import earlier_schema
-    from accordant_runtime.services.mapping.sessions import Sessions
 
     def find_schema(run: Run, path: Sequence[str], own_table: str) -> str | None:
         return earlier_schema(run, path, own_table, _models(tables, library))
@@ -343,8 +339,6 @@ def snapshot_of(
         with sqlite_engine.snapshot(reading, url) as found:
             yield found, sqlite.SQLite(found.run)
         return
-    from accordant_runtime.services.engines.postgresql import Server, snapshot
-    from accordant_runtime.services.mapping.postgresql import SETTINGS, PostgreSQL
 
     def dialect(server: Server) -> Dialect:
         return PostgreSQL(server, opener_of(url), library.adapters)

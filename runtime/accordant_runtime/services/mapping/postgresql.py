@@ -15,7 +15,7 @@ from datetime import datetime
 from decimal import Decimal
 from functools import lru_cache
 from itertools import groupby
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 from psycopg import abc, postgres
 from psycopg.adapt import PyFormat, Transformer
@@ -202,7 +202,7 @@ _HEADER: Final = 4
 _LARGEST_EXPONENT: Final = 1000
 _WITHOUT_OFFSET: Final = re.compile(r"[\d-]+ [\d:.]+")
 
-_Writes: TypeAlias = tuple[str, Sequence[Sequence[Wire]]]
+type _Writes = tuple[str, Sequence[Sequence[Wire]]]
 """A statement on one row, and its parameters for each of some rows."""
 
 _GIVEN: Final = '"given row"'

@@ -13,7 +13,7 @@ read (selections.py), and that method tests each.
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from itertools import islice, takewhile
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 from accordant_runtime.contract import Role, Write
 from accordant_runtime.services.indexing.indexes import Change, Indexes, Query, Searcher
@@ -33,10 +33,10 @@ from accordant_runtime.services.mapping.transaction import MappedTransaction
 from accordant_runtime.services.sql.tables import Table
 from accordant_runtime.services.sql.transaction import Failure, Result, Statement
 
-Summand: TypeAlias = Callable[[Any], Any]
+type Summand = Callable[[Any], Any]
 """What an element adds to a sum. It reads the variables of the code that asks."""
 
-_Keyed: TypeAlias = Sequence[tuple[Sequence[Test], Sequence[Any]]]
+type _Keyed = Sequence[tuple[Sequence[Test], Sequence[Any]]]
 
 _TIES: Final = 16
 """Up to so many rows with the least key are returned, so that the code chooses as in a scan. The

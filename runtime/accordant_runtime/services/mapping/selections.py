@@ -7,7 +7,7 @@ and another their lines.
 """
 
 from collections.abc import Callable, Collection, Iterable, Sequence
-from typing import Final, TypeAlias
+from typing import Final
 
 from accordant_runtime.services.mapping import queries
 from accordant_runtime.services.mapping.columns import Column
@@ -28,7 +28,7 @@ from accordant_runtime.services.mapping.transaction import MappedTransaction
 from accordant_runtime.services.sql.transaction import Result, Statement
 from accordant_runtime.types import BoolShape
 
-Paths: TypeAlias = Sequence[Sequence[Test]]
+type Paths = Sequence[Sequence[Test]]
 
 _MOST_VALUES: Final = 1024
 """A query has so many keys of another table at most."""

@@ -12,7 +12,7 @@ import ssl
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import ExitStack, closing
 from functools import partial
-from typing import Any, Final, NamedTuple, TypeAlias
+from typing import Any, Final, NamedTuple
 
 import psycopg
 from psycopg.conninfo import conninfo_to_dict
@@ -23,7 +23,7 @@ from accordant_runtime.services.engines.postgresql_session import Run
 from accordant_runtime.services.mapping.library import Library, connection_problem
 from accordant_runtime.services.sql.transaction import Failure, NoConnection, Unusable
 
-FindSchema: TypeAlias = Callable[[Run, Sequence[str], str], str | None]
+type FindSchema = Callable[[Run, Sequence[str], str], str | None]
 
 _PATIENCE: Final = 10.0
 _ADDRESS: Final = ("host", "hostaddr", "port")

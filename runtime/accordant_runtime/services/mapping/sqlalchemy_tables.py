@@ -194,7 +194,7 @@ class SQLAlchemy:
             to_driver=convert,
             from_driver=lambda code: read_type.result_processor(dialect, code) or same,
             is_custom=uses_sql or base is not type_ or _converts_itself(type_) or is_spelled,
-            is_automatic=column is _numbered(column.table) or is_sequence,
+            is_automatic=column is column.table.autoincrement_column or is_sequence,
             sequence=dialect.identifier_preparer.format_sequence(column.default)
             if is_sequence
             else None,
@@ -238,15 +238,6 @@ def table_of(model: Any) -> Any:
     if not isinstance(table, _sql.Table):
         raise Misfit("the first argument of `Rows` must be a `Table`, or a class that has one")
     return table
-
-
-def _numbered(table: Any) -> Any:
-    """Return the column that the library expects the database to number, or None."""
-    # Before SQLAlchemy 2.0.4 this has only a private name, and before 2.1 a decimal key counts.
-    is_public = hasattr(table, "autoincrement_column")
-    column = table.autoincrement_column if is_public else table._autoincrement_column
-    is_guessed = column is not None and column.autoincrement == "auto"
-    return None if is_guessed and isinstance(column.type, _sql.Numeric) else column
 
 
 def _kind(type_: Any) -> Kind:

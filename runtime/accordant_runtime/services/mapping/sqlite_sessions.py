@@ -5,15 +5,13 @@ from collections.abc import Callable
 from contextlib import ExitStack, suppress
 from functools import partial
 from pathlib import Path
-from typing import Final, TypeVar
+from typing import Final
 
 from accordant_runtime import threads
 from accordant_runtime.services.engines.fork_guard import ForkGuard
 from accordant_runtime.services.mapping.library import Library, connection_problem
 from accordant_runtime.services.sql.database_urls import ApplicationURL, sqlite_url
 from accordant_runtime.services.sql.transaction import Unusable
-
-_Result = TypeVar("_Result")
 
 _FILE: Final = "SELECT file FROM pragma_database_list WHERE name = 'main'"
 
@@ -49,9 +47,8 @@ def _connection(library: Library, file: str) -> sqlite3.Connection | None:
 
 def _reset(connection: sqlite3.Connection) -> None:
     connection.commit()
-    if hasattr(connection, "autocommit"):  # since Python 3.12
-        connection.autocommit = vars(sqlite3)["LEGACY_TRANSACTION_CONTROL"]
-        connection.commit()
+    connection.autocommit = sqlite3.LEGACY_TRANSACTION_CONTROL
+    connection.commit()
     connection.isolation_level = None
     connection.row_factory = None
     connection.text_factory = str
@@ -88,7 +85,7 @@ def _works_in_any_thread(driver: object) -> bool:
     return False
 
 
-def _in_new_thread(function: Callable[[], _Result]) -> _Result:
-    result = threads.Future[_Result]()
+def _in_new_thread[Result](function: Callable[[], Result]) -> Result:
+    result = threads.Future[Result]()
     threads.start(partial(threads.settle, result, function), "mapping")
     return result.result()

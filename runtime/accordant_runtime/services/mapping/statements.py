@@ -8,7 +8,7 @@ length, so they are never equal.
 """
 
 from collections.abc import Callable, Sequence
-from typing import Final, NamedTuple, Protocol, TypeAlias
+from typing import Final, NamedTuple, Protocol
 
 from accordant_runtime.services.mapping.models import Field
 
@@ -37,7 +37,7 @@ class Infix(NamedTuple):
     right: Expression
 
 
-Expression: TypeAlias = Field | Term | Call | Infix
+type Expression = Field | Term | Call | Infix
 
 NEVER: Final = Infix(Term("1"), "=", Term("0"))
 """The condition of a query that is only tried. Django would not build one with `LIMIT 0`."""
@@ -80,9 +80,9 @@ class Delete(NamedTuple):
     where: Sequence[Expression]
 
 
-Request: TypeAlias = Select | Insert | Update | Delete
+type Request = Select | Insert | Update | Delete
 
-Constant: TypeAlias = Callable[[], object]
+type Constant = Callable[[], object]
 """Returns the driver's value for a parameter that the model adds, such as a key for decrypting."""
 
 

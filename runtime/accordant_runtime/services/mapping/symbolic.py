@@ -15,7 +15,7 @@ least those rows. A stand-in raises `TypeError` for anything else.
 """
 
 from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
-from typing import Any, Final, NamedTuple, NoReturn, TypeAlias, TypeVar
+from typing import Any, Final, NamedTuple, NoReturn
 
 from accordant_runtime.services.mapping.columns import Column
 from accordant_runtime.services.mapping.layout import MappedTable, Part, Variable
@@ -30,9 +30,7 @@ from accordant_runtime.types import (
     UnionShape,
 )
 
-T = TypeVar("T")
-
-Terms: TypeAlias = tuple[tuple[Column, int], ...]
+type Terms = tuple[tuple[Column, int], ...]
 """A sum of columns, each with its factor."""
 
 _MOST_PATHS: Final = 256
@@ -91,11 +89,11 @@ class Within(NamedTuple):
     test: Test
 
 
-Plain: TypeAlias = IsNull | Is | Equals | Bound
-Test: TypeAlias = Plain | Guess | Within
+Plain = IsNull | Is | Equals | Bound
+type Test = Plain | Guess | Within
 
 
-def paths(table: MappedTable, function: Callable[[UnknownRow], T]) -> list[tuple[list[Test], T]]:
+def paths[T](table: MappedTable, function: Callable[[UnknownRow], T]) -> list[tuple[list[Test], T]]:
     """Return each path's tests, and the result of a function there. It may raise anything."""
     found: list[tuple[list[Test], T]] = []
     waiting: list[list[int]] = [[]]

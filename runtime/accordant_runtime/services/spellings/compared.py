@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from hashlib import sha256
-from typing import Any, NamedTuple, TypeAlias
+from typing import Any, NamedTuple
 
 from accordant_runtime.contract import Module, optional_table
 from accordant_runtime.payload_boundary import converter
@@ -20,9 +20,9 @@ from accordant_runtime.types import (
     within,
 )
 
-Typed: TypeAlias = tuple[Shape, Any]
+type Typed = tuple[Shape, Any]
 
-Spellings: TypeAlias = dict[str, list[str]]
+type Spellings = dict[str, list[str]]
 """The spellings of values by their `Found.digest`, the earliest first."""
 
 

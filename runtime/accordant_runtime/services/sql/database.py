@@ -32,7 +32,7 @@ from collections.abc import (
 )
 from contextlib import suppress
 from functools import partial
-from typing import Any, Final, NamedTuple, TypeAlias, TypeVar
+from typing import Any, Final, NamedTuple
 from uuid import uuid4
 
 import msgspec
@@ -107,13 +107,11 @@ PATIENCE = 15.0
 _BATCH: Final = 128
 _WORK_LOCKS: Final = {Way.SHARING_WORK: "share_work", Way.FINISHING_WORK: "finish_work"}
 
-Answers: TypeAlias = Sequence[tuple[asyncio.Future[Any], object]]
+type Answers = Sequence[tuple[asyncio.Future[Any], object]]
 """Futures, each with its result or exception."""
 
 
-T = TypeVar("T")
-
-SeenDraft: TypeAlias = Draft[tuple[T, Seen]]
+type SeenDraft[T] = Draft[tuple[T, Seen]]
 """A transaction's value, and what the connection has seen once it commits. If it has statements,
 one of them stores a row."""
 
@@ -455,7 +453,7 @@ class DatabaseConnection:
         with suppress(RuntimeError):  # the loop is closed
             self._loop.call_soon_threadsafe(_settle, answers)
 
-    def _commit(self, body: Callable[[bool], SeenDraft[T]]) -> T:
+    def _commit[T](self, body: Callable[[bool], SeenDraft[T]]) -> T:
         """Return the value of a transaction that has committed, or raise the cause of the doubt."""
 
         def durable(again: bool) -> SeenDraft[T]:

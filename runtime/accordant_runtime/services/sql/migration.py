@@ -8,7 +8,7 @@ but still ends that of a node which is paused.
 from collections.abc import Callable, Iterator, Mapping
 from functools import partial
 from itertools import islice
-from typing import Any, Final, TypeAlias, TypeVar
+from typing import Any, Final
 
 from accordant_runtime import threads
 from accordant_runtime.codec import CodecError
@@ -28,9 +28,7 @@ from accordant_runtime.services.sql.transaction import (
 from accordant_runtime.services.stored_identity import Identity
 from accordant_runtime.versions import MigrationError, Upgrade, upgrade_from
 
-T = TypeVar("T")
-
-Store: TypeAlias = Callable[[Changes], Iterator[Statement]]
+type Store = Callable[[Changes], Iterator[Statement]]
 """Yields the statements that store some changes."""
 
 PAGE = 10_000
@@ -85,7 +83,7 @@ def migrate(
             database.run([*store({table_name: dict(islice(rest, PAGE))})])
 
 
-def _computed(function: Callable[[], T], meanwhile: Callable[[], None]) -> T:
+def _computed[T](function: Callable[[], T], meanwhile: Callable[[], None]) -> T:
     """Return the result of a function that another thread runs, and keep calling `meanwhile`."""
     future = threads.Future[T]()
 

@@ -7,7 +7,6 @@ is the only function that sends a commit with writes.
 import time
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
-from typing import Generic, TypeVar
 
 from accordant_runtime.services.sql.transaction import (
     Conflict,
@@ -17,11 +16,9 @@ from accordant_runtime.services.sql.transaction import (
     Violation,
 )
 
-T = TypeVar("T")
-
 
 @dataclass(frozen=True, slots=True)
-class Draft(Generic[T]):
+class Draft[T]:
     """An open transaction: its last statements, and the value that is true once it commits."""
 
     value: T
@@ -29,7 +26,7 @@ class Draft(Generic[T]):
 
 
 @dataclass(frozen=True, slots=True)
-class Committed(Generic[T]):
+class Committed[T]:
     """The database has confirmed the commit."""
 
     value: T
@@ -49,7 +46,7 @@ class MaybeCommitted:
     cause: Exception
 
 
-def attempt(
+def attempt[T](
     database: Database, body: Callable[[], Draft[T]]
 ) -> Committed[T] | NotCommitted | MaybeCommitted:
     """Run `body`, which begins a transaction and leaves it open, and commit that."""
@@ -69,7 +66,7 @@ def attempt(
     return Committed(draft.value)
 
 
-def commit(
+def commit[T](
     database: Database, body: Callable[[bool], Draft[T]], patience: float
 ) -> Committed[T] | NotCommitted | MaybeCommitted:
     """Make attempts, and return the outcome of the last. `body` is told if it is being repeated.

@@ -18,7 +18,7 @@ import time
 from collections.abc import Mapping
 from contextlib import suppress
 from datetime import UTC, datetime
-from typing import Final, TypeAlias
+from typing import Final
 from uuid import uuid4
 
 import msgspec
@@ -26,7 +26,7 @@ import msgspec
 from accordant_runtime.services.connection import Caller, ServiceError
 from accordant_runtime.services.sql.transaction import Database, Result, Statement, statement
 
-Seen: TypeAlias = Mapping[str, int]
+type Seen = Mapping[str, int]
 """Marks by the ids of their rows, in microseconds on the database's clock."""
 
 KEPT = 32

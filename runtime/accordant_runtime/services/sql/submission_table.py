@@ -22,7 +22,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 from secrets import token_hex
-from typing import Final, NamedTuple, TypeVar
+from typing import Final, NamedTuple
 
 from accordant_runtime.contract import Module
 from accordant_runtime.services.identity import OtherState
@@ -36,8 +36,7 @@ from accordant_runtime.services.sql.transaction import (
     Unusable,
     statement,
 )
-
-T = TypeVar("T")
+lazy from accordant_runtime.services.engines import postgresql, sqlite
 
 _PATIENCE: Final = 5.0
 """Seconds for which a transaction is repeated while the database is locked."""
@@ -197,15 +196,11 @@ class SubmissionTable:
         self._known = known
         self._database: Database
         if scheme(url) == "sqlite":
-            from accordant_runtime.services.engines import sqlite
-
             if not sqlite.has_file(url, directory):
                 self._check(None)  # before the file is created
             self._database = sqlite.open_database(url, directory)
             self._dialect = _SQLITE
         else:
-            from accordant_runtime.services.engines import postgresql
-
             self._database = postgresql.open_database(url, [name])
             self._dialect = _POSTGRESQL
         self._table = f'{self._dialect.prefix}"{name}"'
@@ -370,7 +365,7 @@ class SubmissionTable:
     def _query(self, text: str, *values: object) -> Result:
         return self._database.run([self._statement(text, *values)])[0]
 
-    def _transaction(self, body: Callable[[], T]) -> T:
+    def _transaction[T](self, body: Callable[[], T]) -> T:
         def draft(is_repeated: bool) -> Draft[T]:
             self._database.run([(self._database.sql["setup"], ())])
             return Draft(body())

@@ -52,7 +52,7 @@ from contextlib import suppress
 from functools import lru_cache
 from hashlib import sha256
 from json.encoder import encode_basestring
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 from accordant_runtime.codec import CodecError, Json
 from accordant_runtime.services.declaration import Declaration
@@ -70,7 +70,7 @@ from accordant_runtime.types import (
     TupleShape,
 )
 
-Keys: TypeAlias = tuple[Any, ...]
+type Keys = tuple[Any, ...]
 
 _dumps: Final = json.JSONEncoder(ensure_ascii=False, separators=(",", ":")).encode
 _SURROGATE: Final = re.compile("[\ud800-\udfff]")

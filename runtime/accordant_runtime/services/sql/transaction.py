@@ -9,7 +9,7 @@ from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import lru_cache
 from itertools import product
-from typing import Any, Final, NamedTuple, Protocol, TypeAlias
+from typing import Any, Final, NamedTuple, Protocol
 from uuid import uuid4
 
 from accordant_runtime.calls import Values
@@ -20,12 +20,12 @@ from accordant_runtime.services.sql.argument_parts import ArgumentParts
 from accordant_runtime.services.sql.tables import Keys, Table
 from accordant_runtime.types import Shape, components, inside
 
-Statement: TypeAlias = tuple[str, Sequence[str | list[str]]]
+type Statement = tuple[str, Sequence[str | list[str]]]
 """SQL and its parameters."""
 
-Result: TypeAlias = list[tuple[str, ...]]
+type Result = list[tuple[str, ...]]
 
-Changes: TypeAlias = dict[str, dict[str, tuple[str, str] | None]]
+type Changes = dict[str, dict[str, tuple[str, str] | None]]
 """By table and id, the key and value of a row; None deletes it."""
 
 

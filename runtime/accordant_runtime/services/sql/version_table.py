@@ -14,6 +14,7 @@ from accordant_runtime.services.sql.database_urls import scheme
 from accordant_runtime.services.sql.outcomes import Committed, Draft, commit
 from accordant_runtime.services.sql.tables import owned_table_name
 from accordant_runtime.services.sql.transaction import Database, Result
+lazy from accordant_runtime.services.engines import postgresql, sqlite
 
 _PATIENCE: Final = 15.0
 """Seconds for which a transaction is repeated while the database is locked."""
@@ -43,16 +44,12 @@ def record_version(declaration: Declaration, url: str, directory: Path, known: s
     database: Database
     is_sqlite = scheme(url) == "sqlite"
     if is_sqlite:
-        from accordant_runtime.services.engines import sqlite
-
         if not sqlite.has_file(url, directory):
             check(None)  # before the file is created
         database = sqlite.open_database(url, directory)
         table = f'"{name}"'
         mark = "?"
     else:
-        from accordant_runtime.services.engines import postgresql
-
         database = postgresql.open_database(url, [name])
         table = f'$schema."{name}"'
         mark = "$"

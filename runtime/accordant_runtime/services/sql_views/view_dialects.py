@@ -11,7 +11,7 @@ even of another version of the spec, and must have the same value in every versi
 from base64 import b64encode
 from collections.abc import Callable, Sequence
 from string import ascii_lowercase, ascii_uppercase, digits
-from typing import Final, NamedTuple, Protocol, TypeAlias
+from typing import Final, NamedTuple, Protocol
 from uuid import UUID
 
 from accordant_runtime.payloads import pack
@@ -19,7 +19,7 @@ from accordant_runtime.services.engines import sqlite_schema
 from accordant_runtime.services.engines.postgresql_session import identifier, literal
 from accordant_runtime.services.sql.transaction import Database, Result, Statement
 
-Run: TypeAlias = Callable[[Sequence[Statement]], list[Result]]
+type Run = Callable[[Sequence[Statement]], list[Result]]
 
 _PACKED_UUID: Final = b64encode(pack(UUID(int=0))).decode()
 _UUID_START: Final = f"{_PACKED_UUID[:17]}[A-P]"

@@ -8,7 +8,7 @@ it is: the result is an execution of the model in any case.
 from collections import defaultdict
 from collections.abc import Hashable, Iterable, Iterator, Mapping
 from random import Random
-from typing import Final, TypeAlias, cast
+from typing import Final, cast
 
 from accordant.finite.domains.collections import size_of
 from accordant.finite.evaluate import carrier
@@ -17,7 +17,7 @@ from accordant.model.system import Action, Choice, Model, Received
 from accordant.model.term import BOOL, INT, Sort, Symbol, Var
 from accordant.modelcheck.liveness.concrete.runs import Happen, Run, Wait
 
-SimulatedStep: TypeAlias = tuple[Action, Mapping[Var, Hashable], int]
+type SimulatedStep = tuple[Action, Mapping[Var, Hashable], int]
 """An action, its arguments, and its time in milliseconds."""
 
 CHOICES: Final = 12

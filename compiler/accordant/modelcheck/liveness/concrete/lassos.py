@@ -42,6 +42,7 @@ from accordant.modelcheck.liveness.lasso import violation
 from accordant.modelcheck.replay import replay
 from accordant.modelcheck.shrinking import shrunk
 from accordant.verdict import Endless, Reachable
+lazy from accordant.modelcheck.liveness.concrete.recurrence import avoids_for_ever
 
 _INSTANCES: Final = ((1, 1), (1, 2), (2, 1), (2, 2), (1, 3), (2, 3), (3, 2))
 """The nodes of each role and the values of each opaque type."""
@@ -236,8 +237,6 @@ class Lassos:
 
     def _confirmed(self, walk: _Walk, entries: Sequence[_Checkpoint]) -> tuple[Run, Row] | None:
         """Return the first of some states from which a goal never comes, and that goal's values."""
-        from accordant.modelcheck.liveness.concrete.recurrence import avoids_for_ever  # loads Z3
-
         literals = [*self._literals, *walk.settings.values()]
         for run, _, _ in entries:
             rows = run.owed()

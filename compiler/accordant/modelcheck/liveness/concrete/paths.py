@@ -13,7 +13,7 @@ gets its values from rows, equations or bounds. If there are none, `Unsuited` is
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import lru_cache
-from typing import Any, Final, TypeAlias, assert_never, cast
+from typing import Any, Final, assert_never, cast
 
 from accordant.deadline import spend
 from accordant.finite import operations
@@ -74,10 +74,10 @@ class Quantity:
     node: Node
 
 
-Tables: TypeAlias = dict[Symbol, list[Row]]
+type Tables = dict[Symbol, list[Row]]
 """The rows of each variable; those of a function end in its value. See `Path.is_sparse`."""
 
-_Values: TypeAlias = Mapping[Var, Value]
+type _Values = Mapping[Var, Value]
 
 
 class Path:

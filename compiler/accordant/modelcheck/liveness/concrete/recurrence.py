@@ -49,7 +49,7 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from itertools import permutations
 from math import inf
-from typing import Final, NamedTuple, TypeAlias, cast
+from typing import Final, NamedTuple, cast
 
 from accordant.deadline import Deadline
 from accordant.finite.domains.integers import canonical
@@ -79,10 +79,10 @@ _NUMBERS: Final = 48
 _WIDENINGS: Final = 5
 """A bound is dropped when it has been moved so often."""
 
-_Shape: TypeAlias = tuple[tuple[Row, ...], ...]
+type _Shape = tuple[tuple[Row, ...], ...]
 """The rows of each variable of `_Proof._symbols`, with the class `Quantity` for each number."""
 
-_Pair: TypeAlias = tuple[int | None, int | None]
+type _Pair = tuple[int | None, int | None]
 """The places of two numbers, of which the second is subtracted from the first. None is zero."""
 
 

@@ -11,7 +11,7 @@ from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from copy import copy
 from dataclasses import dataclass, replace
 from itertools import islice
-from typing import Final, NamedTuple, TypeAlias, cast
+from typing import Final, NamedTuple, cast
 
 from accordant.deadline import spend
 from accordant.finite.evaluate import carrier
@@ -63,7 +63,7 @@ class Lose(NamedTuple):
     """The messages in flight are lost, unless they are reliable."""
 
 
-Move: TypeAlias = Happen | Wait | Lose
+type Move = Happen | Wait | Lose
 
 
 class Armed(NamedTuple):

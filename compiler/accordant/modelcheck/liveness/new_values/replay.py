@@ -17,7 +17,7 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from enum import Enum, auto
 from functools import cache
-from typing import Final, TypeAlias, cast
+from typing import Final, cast
 
 from accordant.deadline import Deadline
 from accordant.finite.domains.collections import renewed
@@ -65,7 +65,7 @@ _DEPTH: Final = 4
 _COUNT: Final = 20
 """The greatest literal with which a count of leftovers can be compared in such a cycle."""
 
-_Fact: TypeAlias = tuple[Symbol, Row, Value]
+type _Fact = tuple[Symbol, Row, Value]
 
 
 class Failure(Enum):

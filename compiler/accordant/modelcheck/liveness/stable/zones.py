@@ -9,10 +9,9 @@ an infinite sequence is feasible, it is with integer times, and by König's lemm
 
 from collections.abc import Sequence
 from functools import lru_cache
-from typing import TypeAlias
 
-Delay: TypeAlias = tuple[int, int]
-Zone: TypeAlias = tuple[tuple[int, ...], ...]
+type Delay = tuple[int, int]
+type Zone = tuple[tuple[int, ...], ...]
 
 
 def drifted(delay: Delay, rates: tuple[int, int]) -> Delay:

@@ -6,7 +6,7 @@ cannot exclude the step. Once none is left that could, the step is shown, since 
 
 from collections.abc import Sequence, Set
 from contextlib import suppress
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from msgspec import structs
 
@@ -18,9 +18,7 @@ from accordant.prove.observer import Observer
 from accordant.prove.options import VerifyOptions
 from accordant.stopwatch import timed
 from accordant.verdict import Counterexample, Key, Obligation, ObligationResult, Refuted
-
-if TYPE_CHECKING:
-    from accordant.prove.counterexample import CounterexampleFinder
+lazy from accordant.prove.counterexample import Context, CounterexampleFinder
 
 _WORK: Final = 4.0
 """The work for all looks of one selection. They also end when one finds nothing."""
@@ -81,8 +79,6 @@ class FailingStates:
 
     def _finder_for(self, model: Model, facts: Sequence[Axiom]) -> CounterexampleFinder:
         """Return the same finder as before, unless a candidate has added a history to the model."""
-        from accordant.prove.counterexample import Context, CounterexampleFinder  # loads Z3
-
         if self._finder is None or self._finder.context.model.symbols != model.symbols:
             claims = tuple(claim for claim in model.properties if claim.name in self._claims)
             context = Context(structs.replace(model, properties=claims), claims, tuple(facts))

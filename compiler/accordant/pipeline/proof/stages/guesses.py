@@ -24,6 +24,7 @@ from accordant.prove.effort.policy import Until
 from accordant.prove.lemmas.declaration import Declaration
 from accordant.prove.quorums.facts import prove_facts
 from accordant.verdict import FactProved, Report
+lazy from accordant.inference.derived.stating import rewritten
 
 
 def cached_lemmas(state: SpecState) -> None:
@@ -90,8 +91,6 @@ def _last_lemmas(state: SpecState) -> list[Declaration]:
     """Return the lemmas of the last run as they read now, without those that are of no use."""
     lemmas = [*state.last.lemmas]
     if any(lemma.term for lemma in lemmas):
-        from accordant.inference.derived.stating import rewritten
-
         lemmas = [*rewritten(state.one.model, lemmas)]
     return [one for one in lemmas if one.text or (one.term and not state.options.needs_texts)]
 

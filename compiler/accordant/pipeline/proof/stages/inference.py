@@ -4,7 +4,6 @@ import os
 from collections.abc import Sequence
 from dataclasses import replace
 from functools import partial
-from typing import TYPE_CHECKING
 
 from msgspec import structs
 
@@ -28,9 +27,10 @@ from accordant.prove.lemmas.declaration import Declaration
 from accordant.prove.observer import Progress
 from accordant.prove.options import VerifyOptions
 from accordant.verdict import TIME_RAN_OUT, Inferred, Report
-
-if TYPE_CHECKING:
-    from accordant.inference.find import Found
+lazy from accordant.inference.find import Found, Options
+lazy from accordant.inference.patience import patience_for
+lazy from accordant.inference.portfolio import find_in_parallel
+lazy from accordant.pipeline.proof.unfinished import beside_derived, with_derived, with_some_proved
 
 
 def quorum_facts(state: SpecState) -> None:
@@ -106,8 +106,6 @@ def _report(state: SpecState) -> Report:
 
 def _note(state: SpecState, inferred: Inferred) -> None:
     """Put what is known of lemmas that do not suffice into the report."""
-    from accordant.pipeline.proof.unfinished import beside_derived
-
     inferred = beside_derived(inferred, state.derived)
     state.report = structs.replace(_report(state), inferred=inferred)
 
@@ -124,8 +122,6 @@ def _try(state: SpecState, invariants: Sequence[Declaration]) -> None:
 
 def _keep_what_is_proved(state: SpecState, found: Found) -> Found:
     """Report the claims that an incomplete result proves. With derived lemmas, that may be all."""
-    from accordant.pipeline.proof.unfinished import with_derived, with_some_proved
-
     one, options, progress = state.one, state.options, state.progress
     record(one, options.cache, found.invariants, inferred=True, sufficed=False)
     report = structs.replace(_report(state), inferred=state.derived)
@@ -172,10 +168,6 @@ def find_beside(
 def _find(
     one: Compiled, options: VerifyOptions, progress: Progress, seconds: float, simplify: bool
 ) -> Found:
-    from accordant.inference.find import Found, Options
-    from accordant.inference.patience import patience_for
-    from accordant.inference.portfolio import find_in_parallel
-
     name = os.path.abspath(one.source.path)
     chosen = Options(
         seconds, options.seed, options.jobs, options.cache, name=name, simplify=simplify

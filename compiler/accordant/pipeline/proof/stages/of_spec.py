@@ -30,6 +30,8 @@ from accordant.pipeline.proof.stages.state import LIVENESS_WEIGHT, SpecState, Ve
 from accordant.prove.observer import NOBODY, Observer
 from accordant.prove.options import VerifyOptions
 from accordant.verdict import TIME_RAN_OUT, Inferred, Obligation, Report
+lazy from accordant.inference.advisor import needs
+lazy from accordant.pipeline.proof.unfinished import beside_derived
 
 
 def _first_look(state: SpecState) -> float:
@@ -97,8 +99,6 @@ def final_report(state: SpecState) -> Report:
     state.report = report = report_with_answers(state)
     last_run.record_failures(state.one, state.options.cache, report)
     if not state.is_decided and report.status == "refuted":
-        from accordant.pipeline.proof.unfinished import beside_derived
-
         # What inference has to say about the other claims would only distract from the bug.
         inferred = beside_derived(Inferred(is_postponed=state.uses_inferred), state.derived)
         report = structs.replace(report, inferred=inferred)
@@ -135,6 +135,4 @@ def advice(
     model: Model, obligations: Sequence[Obligation], seconds: float
 ) -> Mapping[Obligation, set[str]]:
     """Suggest hypotheses for some obligations; see `prove.hypotheses.advice`."""
-    from accordant.inference.advisor import needs
-
     return needs(model, obligations, seconds)

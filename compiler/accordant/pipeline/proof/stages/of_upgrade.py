@@ -15,7 +15,7 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import cached_property
 from itertools import pairwise, product
-from typing import TYPE_CHECKING, Final, TypeAlias
+from typing import TYPE_CHECKING, Final
 
 from msgspec import structs
 
@@ -51,7 +51,7 @@ from accordant.verdict import FactProved, Induction, Obligation, Reachable, Unkn
 if TYPE_CHECKING:
     from accordant.inference.find import Found
 
-_Lost: TypeAlias = frozenset[Symbol]
+type _Lost = frozenset[Symbol]
 """The histories of messages that a full stop empties."""
 
 _FIRST_SEARCH = 3.0

@@ -12,7 +12,7 @@ import math
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, nullcontext
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Final, Generic, TypeVar
+from typing import TYPE_CHECKING, Final
 
 from accordant.deadline import Deadline, budget, meter, time_left, uncounted
 from accordant.heuristics import heuristic
@@ -83,11 +83,8 @@ class ProofState:
         """Take what the search has found, and tell it which claims are open."""
 
 
-_State = TypeVar("_State", bound=ProofState)
-
-
 @dataclass(frozen=True, slots=True)
-class Engine(Generic[_State]):
+class Engine[State: ProofState]:
     """A row of a table: a function that changes the state, or does nothing if it does not apply.
 
     `start`: the work that the search must have had before it begins. `weight`: its work for each
@@ -96,9 +93,9 @@ class Engine(Generic[_State]):
     """
 
     stage: Stage
-    run: Callable[[_State], None]
+    run: Callable[[State], None]
     weight: float = 1.0
-    start: Callable[[_State], float] = lambda state: 0.0
+    start: Callable[[State], float] = lambda state: 0.0
     time: float | None = None
     reports: bool = False
 
@@ -107,7 +104,7 @@ class _Refuted(BaseException):
     """Unwinds an engine, since the search of a proof has found a violation."""
 
 
-def run(table: Sequence[Engine[_State]], state: _State) -> None:
+def run[State: ProofState](table: Sequence[Engine[State]], state: State) -> None:
     """Run the engines that are not skipped, until the proof is decided."""
     share = _Share(state)
     try:
@@ -124,7 +121,7 @@ def run(table: Sequence[Engine[_State]], state: _State) -> None:
             state.search.close()
 
 
-def _run(engine: Engine[_State], state: _State, share: _Share) -> None:
+def _run[State: ProofState](engine: Engine[State], state: State, share: _Share) -> None:
     if not state.findings.has_violation:
         try:
             with share.beside(engine.weight):

@@ -13,6 +13,9 @@ from accordant.pipeline.proof.stages.scheduler import LEAST_SECONDS
 from accordant.pipeline.proof.stages.state import SpecState, with_answers
 from accordant.prove.observer import Exhausted
 from accordant.verdict import Reachable
+lazy from accordant.inference.patience import STALLED, patience_for
+lazy from accordant.modelcheck.scenarios.check import decide, is_late
+lazy from accordant.pipeline.proof.concrete_refutation import ConcreteRefutation
 
 _USUAL: Final = 2.0
 """The work for a scenario that expects no violation. Most need a fraction of it."""
@@ -38,8 +41,6 @@ def scenarios(state: SpecState) -> None:
         chosen += ((one, _USUAL) for one in model.scenarios if one.expectation not in names)
     for scenario, work in chosen:
         if not findings.has_violation:
-            from accordant.modelcheck.scenarios.check import decide
-
             state.progress(0, 1, f"checking scenario {scenario.name}")
             result = decide(model, scenario, min(options.search_seconds, work))
             confirmed(model, result.verdict)
@@ -58,8 +59,6 @@ def stuck_runs(state: SpecState) -> None:
     # With the same seed, the claim's own turns would repeat these runs.
     early = replace(options, seed=options.seed + 1)
     for claim in model.eventualities:
-        from accordant.pipeline.proof.concrete_refutation import ConcreteRefutation
-
         state.progress(0, 1, f"searching for a counterexample to {claim.name}")
         search = ConcreteRefutation(state.findings, model, claim, early, options.search_seconds)
         if (found := search.before_inference()) is not None:
@@ -73,8 +72,6 @@ def late_scenarios(state: SpecState) -> None:
     report, open_ = state.report, state.open_claims
     if report is None or report.status == "refuted" or not (state.is_full and report.scenarios):
         return
-    from accordant.modelcheck.scenarios.check import decide, is_late
-
     deadline, results = allowance(state.options.search_seconds), list(report.scenarios)
     late = [i for i, r in enumerate(results) if r.scenario.expectation in open_ and is_late(r)]
     for done, i in enumerate(late):
@@ -100,8 +97,6 @@ def alone(state: SpecState) -> None:
         return
     more = math.inf
     if options.endless and found is not None and not found.violated:
-        from accordant.inference.patience import patience_for
-
         size = min(2.0, max(0.5, len(state.one.model.actions) / _USUAL_ACTIONS))
         more = max(0.0, size * patience_for(options.timeout) - search.work)
     # It has a moment longer than inference, for its last answers.
@@ -114,8 +109,6 @@ def alone(state: SpecState) -> None:
         search.wait(seconds, more)
     is_stopped = not search.has_ended and state.end.remaining > 0
     if found is not None and found.exhausted and is_stopped and state.report is not None:
-        from accordant.inference.patience import STALLED
-
         known = state.report.inferred
         reason = f"{known.reason}; {STALLED}"
         known = structs.replace(known, reason=reason, stalled=True, out_of_time=False)

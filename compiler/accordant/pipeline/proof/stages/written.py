@@ -1,7 +1,6 @@
 """The stages that need no inference: the written proof, derived lemmas, and the verdicts."""
 
 from collections.abc import Sequence
-from typing import TYPE_CHECKING
 
 from msgspec import structs
 
@@ -15,9 +14,8 @@ from accordant.prove.effort.policy import Until
 from accordant.prove.lemmas.declaration import Declaration
 from accordant.prove.observer import Observer
 from accordant.verdict import Report
-
-if TYPE_CHECKING:
-    from accordant.pipeline.proof.stages.selection import Selected
+lazy from accordant.pipeline.proof.stages import selection
+lazy from accordant.pipeline.proof.stages.selection import Selected, select
 
 _TOO_LARGE = "No lemmas were derived from the code, which is too large for that analysis."
 
@@ -50,8 +48,6 @@ def derived_lemmas(state: SpecState) -> None:
     """Select among the derived lemmas, and among the inferred ones of the last run."""
     if not state.needs_lemmas:
         return
-    from accordant.pipeline.proof.stages import selection
-
     has_failed_again = False
 
     def between_attempts(has_failed: bool, is_excluded: bool) -> None:
@@ -113,8 +109,6 @@ def _past_false_invariants(state: SpecState) -> Selected | None:
     is_wanted = state.options.search and Stage.DERIVED not in state.options.skipped
     if not (is_wanted and false and false <= supporting and has_others):
         return None
-    from accordant.pipeline.proof.stages.selection import select
-
     earlier, options = guesses.earlier_lemmas(state), state.options
     chosen = select(
         state.one, options, Observer(state.progress), state.findings, earlier=earlier, false=false

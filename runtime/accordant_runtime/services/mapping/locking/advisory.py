@@ -18,7 +18,7 @@ Settings of the transaction list what it has in both forms. A rollback restores 
 
 import json
 from collections.abc import Mapping, Sequence
-from typing import Final, NamedTuple, TypeAlias
+from typing import Final, NamedTuple
 
 from accordant_runtime.services.engines.postgresql_script import TURN
 from accordant_runtime.services.mapping.locking.plan import Rank
@@ -85,7 +85,7 @@ _ENTRIES: Final = f"""{TURN} DECLARE
 The entries are spread over 64 lists, since each addition copies one."""
 _OUTCOME: Final = "SELECT CASE current_setting('accordant.wanted') WHEN '' THEN 'taken' END"
 
-_Form: TypeAlias = tuple[int, bool, bool]
+type _Form = tuple[int, bool, bool]
 """A lock's number, and whether it is exclusive and an entry. Its other form is tested."""
 
 

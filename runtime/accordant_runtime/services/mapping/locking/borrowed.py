@@ -10,7 +10,7 @@ from collections.abc import Callable, Collection, Hashable, Iterator, Mapping, S
 from contextlib import AbstractContextManager
 from functools import lru_cache
 from itertools import count
-from typing import Any, Final, NamedTuple, Protocol, TypeAlias
+from typing import Any, Final, NamedTuple, Protocol
 
 from accordant_runtime.services.engines.postgresql_session import identifier, literal
 from accordant_runtime.services.mapping.declared import Tables
@@ -28,7 +28,7 @@ _TOKEN: Final = re.compile(r"""('[^']*'|"[^"]*"|\$schema\b|\$literal\b|\$\d+|\?\
 _WRITES: Final = ("INSERT", "UPDATE", "DELETE", WRITING_BLOCK)
 
 
-Rows: TypeAlias = Sequence[Sequence[Any]]
+type Rows = Sequence[Sequence[Any]]
 
 
 class Command(NamedTuple):

@@ -50,6 +50,7 @@ from accordant_runtime.services.sql.transaction import (
     Transaction,
     Violation,
 )
+lazy from accordant_runtime.services.mapping.locking.borrowed_postgresql import BorrowedPostgreSQL
 
 _ATTEMPTS: Final = 4
 """Rolling back frees only our own locks, so a deadlock through one of the caller's comes again."""
@@ -162,8 +163,6 @@ def _through(lender: Lender, tables: Tables) -> Tables:
 def _borrowed(lender: Lender) -> Borrowed:
     if lender.is_sqlite:
         return BorrowedSQLite(lender)
-    from accordant_runtime.services.mapping.locking.borrowed_postgresql import BorrowedPostgreSQL
-
     return BorrowedPostgreSQL(lender)
 
 

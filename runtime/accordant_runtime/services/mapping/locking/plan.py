@@ -35,7 +35,7 @@ transactions deadlock if both need the whole service, even if they have no row i
 
 from collections import defaultdict
 from collections.abc import Iterable
-from typing import Any, Final, NamedTuple, TypeAlias
+from typing import Any, Final, NamedTuple
 
 from accordant_runtime.services.mapping.layout import Guard, MappedTable, RowId
 from accordant_runtime.services.mapping.locking.locks import Scope
@@ -48,7 +48,7 @@ MOST_RESTARTS: Final = RESTARTS + 4
 """A call that has the whole service restarts only if other code has changed a row that the call has
 read without a lock. If that keeps happening, the call is refused."""
 
-Rank: TypeAlias = tuple[int, int]
+type Rank = tuple[int, int]
 """How many values an advisory lock is on, and its number."""
 
 

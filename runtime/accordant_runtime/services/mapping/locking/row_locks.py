@@ -6,7 +6,7 @@ the order of their names. One statement waits for all planned rows of a table, s
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from contextlib import suppress
-from typing import Any, Final, NamedTuple, TypeAlias
+from typing import Any, Final, NamedTuple
 
 from accordant_runtime.services.mapping import queries
 from accordant_runtime.services.mapping.columns import Column
@@ -19,7 +19,7 @@ from accordant_runtime.services.sql.transaction import Statement, Violation
 LOCKING: Final = " FOR NO KEY UPDATE"
 """Unlike FOR UPDATE, this lets other code insert rows that refer to the locked one."""
 
-Encoded: TypeAlias = Mapping[RowId, Sequence[Wire]]
+type Encoded = Mapping[RowId, Sequence[Wire]]
 """Keys, each with its form in a statement."""
 
 

@@ -8,7 +8,7 @@ from collections.abc import Callable, Collection, Hashable, Iterator, Mapping, S
 from contextlib import contextmanager, suppress
 from functools import lru_cache, partial
 from importlib import import_module
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 from weakref import WeakKeyDictionary
 
 from accordant_runtime.services.mapping.declared import Tables
@@ -18,8 +18,6 @@ from accordant_runtime.services.mapping.locking.deletions import Followed
 from accordant_runtime.services.mapping.locking.sqlalchemy_commits import Outcome, outcome_of
 from accordant_runtime.services.mapping.models import Misfit
 from accordant_runtime.services.mapping.sqlalchemy_tables import mappers_of, table_of
-
-T = TypeVar("T")
 
 _sql: Final[Any] = import_module("sqlalchemy")
 _orm: Final[Any] = import_module("sqlalchemy.orm")
@@ -39,7 +37,7 @@ def is_async(source: object) -> bool | None:
     return any(one.__name__ in _ASYNCHRONOUS for one in type(source).__mro__) or None
 
 
-def lend(source: Any, tables: Tables, work: Callable[[SQLAlchemyLender], T]) -> T:
+def lend[T](source: Any, tables: Tables, work: Callable[[SQLAlchemyLender], T]) -> T:
     """Do some work in the transaction of a source. For an engine, that is a new one."""
     if isinstance(source, _sql.Engine):
         with source.begin() as connection:
@@ -48,7 +46,7 @@ def lend(source: Any, tables: Tables, work: Callable[[SQLAlchemyLender], T]) -> 
     return work(SQLAlchemyLender(source() if is_scoped else source, tables))
 
 
-async def lend_async(source: Any, tables: Tables, work: Callable[[SQLAlchemyLender], T]) -> T:
+async def lend_async[T](source: Any, tables: Tables, work: Callable[[SQLAlchemyLender], T]) -> T:
     """Like `lend`, for an asynchronous source. Calls on the same one take turns."""
     if hasattr(source, "dispose"):  # an engine
         async with source.begin() as connection:
