@@ -189,11 +189,10 @@ def test_a_wheel_is_fit_for_a_package_index(name: str, wheels: dict[str, Path]) 
     description = str(metadata.get_payload())
     assert description.startswith("# Accordant")
     assert not re.search(r"\]\((?!https://)|\]: |<img|<a ", description)
-    newest, oldest = re.findall(r"python=(3\.\d+)", (ROOT / ".ci/programs").read_text("utf-8"))
-    assert newest == (ROOT / ".python-version").read_text().strip()
-    assert metadata["Requires-Python"] == f">={oldest}"
-    for tested in (oldest, newest):
-        assert f"Programming Language :: Python :: {tested}" in metadata.get_all("Classifier", [])
+    (tested,) = re.findall(r"python=(3\.\d+)", (ROOT / ".ci/programs").read_text("utf-8"))
+    assert tested == (ROOT / ".python-version").read_text().strip()
+    assert metadata["Requires-Python"] == f">={tested}"
+    assert f"Programming Language :: Python :: {tested}" in metadata.get_all("Classifier", [])
 
 
 @pytest.mark.slow

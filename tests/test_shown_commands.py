@@ -257,9 +257,9 @@ def test_the_snapshot_benchmark_reads_a_snapshot_that_is_one_value(shell: Shell)
 
 @pytest.mark.slow
 @needs("actionlint", "redis-cli")
-def test_a_new_user_on_the_oldest_python(shell: Shell, tmp_path: Path) -> None:
+def test_a_new_user_follows_the_manual(shell: Shell, tmp_path: Path) -> None:
     """One installation, by the README's first command, serves all that the manual says of one."""
-    python = Path(os.environ.get("OLDEST_PYTHON", sys.executable)).resolve()
+    python = Path(sys.executable).resolve()
     programs = (shell.directory / ".venv/bin", python.parent, os.environ["PATH"])
     shell.environment["PATH"] = os.pathsep.join(map(str, programs))
     shell.environment["ACCORDANT_CACHE"] = str(tmp_path / "cache")
@@ -278,8 +278,6 @@ def test_a_new_user_on_the_oldest_python(shell: Shell, tmp_path: Path) -> None:
         r"run: (pip .*)", block("docs/reference/tools/tools.md", "yaml", "run: pip")
     )
     shell.run(f"mkdir ../project\ncd ../project\naccordant init\n{workflow}\n{PROJECT}")
-    shell.run("pip install -q hypothesis")
-    shell.run("pytest -q tests/prove/test_triggers.py")  # lifetimes of Z3's objects
     for command in sorted(PIP):
         shell.run(f"{as_run(command)}\npip check")
 

@@ -6,7 +6,6 @@ import shutil
 import subprocess
 import sys
 import tomllib
-from hashlib import sha256
 from types import SimpleNamespace
 
 import pytest
@@ -50,7 +49,7 @@ def test_the_readme_has_the_test_command_that_ci_runs():
 def test_the_workflow_is_valid_and_runs_every_stage():
     path = ROOT / ".github/workflows/ci.yml"
     named = " ".join(
-        re.findall(r"(?m)- (?:stages:|run: .ci/run) ([a-z ]+)$", path.read_text())
+        re.findall(r"(?m)- stages: ([a-z ]+)$", path.read_text())
     ).split()
     shards = re.search(r"shard: \[(.*)\]", path.read_text())[1].split(", ")
     named += [f"shard-{number}" for number in shards]
@@ -272,25 +271,6 @@ def test_every_requirement_is_pinned_to_a_version_that_it_allows():
         if one.marker and not one.marker.evaluate({"python_version": CI_PYTHON}):
             continue
         assert one.specifier.contains(versions[canonicalize_name(one.name)], prereleases=True)
-
-
-def test_the_lowest_libraries_have_a_turn(tmp_path):
-    other = tmp_path / ".venv/other/bin"
-    checkout(tmp_path)
-    digest = sha256((ROOT / ".ci/programs").read_bytes()).hexdigest()[:12]
-    script(tmp_path / "kept" / digest / "others/oldest/bin/python", "")
-    script(other / "pip", "")
-    script(other / "pytest", "exit 3")
-    done = ci("shard", root=tmp_path, ACCORDANT_TURN=str(stages.SHARD_COUNT))
-    assert (done.returncode, summary(done)) == (3, ["lowest FAILED"])
-    bounds = {
-        f"{one.name}=={bound.version}"
-        for one in requirements()
-        for bound in one.specifier
-        if bound.operator == ">="
-    }
-    assert "lark==1.1.9" in bounds
-    assert bounds <= set((other.parent / "constraints.txt").read_text().split())
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason=".ci/programs needs Linux")

@@ -36,7 +36,7 @@ jobs:
       ACCORDANT_TURN: ${{ github.event_name == 'schedule' && 'all' || github.run_number }}
       STAGES: ${{ matrix.stages }}
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
       - run: xargs .ci/run <<< "$STAGES"
 
   slow:
@@ -49,13 +49,5 @@ jobs:
       matrix:
         shard: [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 26, 27, 28, 29, 30, 31, 32]
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
       - run: .ci/run shard-${{ matrix.shard }}
-
-  lowest:
-    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
-    runs-on: ubuntu-24.04
-    timeout-minutes: 90
-    steps:
-      - uses: actions/checkout@v4
-      - run: .ci/run lowest

@@ -11,7 +11,6 @@ import sys
 import threading
 from contextlib import ExitStack, closing, contextmanager, suppress
 from ctypes import CFUNCTYPE, c_int, c_int64, c_void_p
-from pathlib import Path
 
 import pytest
 from accordant_runtime.services.connection import ServiceError
@@ -169,9 +168,8 @@ def test_a_delayed_checkpoint_loses_no_commit(path, monkeypatch, delayed, other)
 
 
 @pytest.mark.ci
-@pytest.mark.skipif("OLDEST_PYTHON" not in os.environ, reason="needs the SQLite of .ci/programs")
+@pytest.mark.skipif("OLD_SQLITE" not in os.environ, reason="needs the SQLite of .ci/programs")
 def test_it_loses_none_with_an_sqlite_that_has_the_bug():
-    library = Path(os.environ["OLDEST_PYTHON"]).parents[1] / "lib/libsqlite3.so"
     program = (
         "import sqlite3, sys, pytest\n"
         "assert sqlite3.sqlite_version_info < (3, 51, 3)\n"
@@ -179,7 +177,7 @@ def test_it_loses_none_with_an_sqlite_that_has_the_bug():
     )
     test = f"{__file__}::{test_a_delayed_checkpoint_loses_no_commit.__name__}"
     command = [sys.executable, "-c", program, "-m", "", test]
-    subprocess.run(command, env=os.environ | {"LD_PRELOAD": str(library)}, check=True)
+    subprocess.run(command, env=os.environ | {"LD_PRELOAD": os.environ["OLD_SQLITE"]}, check=True)
 
 
 def test_the_log_stays_short_and_a_reader_holds_up_nothing(path):
