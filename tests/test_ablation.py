@@ -31,6 +31,7 @@ def test_each_row_of_the_prover_names_a_spec():
     assert [lines[n - 1] for n in starts if not any(specs_named_in(lines[n - 2]))] == []
 
 
+@pytest.mark.slow
 def test_every_spec_that_the_source_names_exists(tmp_path):
     texts = (path.read_text("utf-8") for path in (ROOT / "compiler").rglob("*.py"))
     specs = {spec for text in texts for spec in specs_named_in(text)}
@@ -39,6 +40,7 @@ def test_every_spec_that_the_source_names_exists(tmp_path):
         assert "protocol " in spec._replace(written=False).file(tmp_path).read_text("utf-8"), spec
 
 
+@pytest.mark.slow
 def test_a_verdict_is_lost_only_while_its_search_is_off(tmp_path):
     part = PARTS["livelocks"]
     path = spec_needing(part).file(tmp_path)

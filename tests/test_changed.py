@@ -50,18 +50,13 @@ def test_a_package_has_the_tests_of_its_folder_and_those_that_import_it(changed,
     assert {test for test in tests if touches([Path(changed)], Path(test))} == expected
 
 
+@pytest.mark.ci
 def test_every_package_has_tests_of_its_own():
     tests = [path.relative_to(ROOT) for path in (ROOT / "tests").rglob("test_*.py")]
     for package in MAY_IMPORT.keys() & NAMES.keys():
         assert any(touches([NAMES[package]], test) for test in tests), package
     assert ALSO_TESTED.keys() <= {test.parts[1] for test in tests}
     assert set().union(*ALSO_TESTED.values()) <= {name.split(".")[-1] for name in MAY_IMPORT}
-
-
-@pytest.mark.parametrize("name", ["durations.tsv", "budgets.toml", "selection/moved.txt"])
-def test_the_lists_of_tests_affect_only_the_tests_of_stages(name):
-    tests = (PARSER, WIRE, COMMANDS, "tests/test_stages.py")
-    assert [test for test in tests if affects([Path("tests", name)], Path(test))] == [tests[-1]]
 
 
 def test_a_new_spec_affects_the_tests_of_all_specs():

@@ -150,7 +150,7 @@ def test_a_test_names_the_pages_that_it_claims(test: str) -> None:
         assert Path(page).name in source
 
 
-@pytest.mark.slow_cases("docs/reference/tools/commands.md")
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "page", [page for page, kinds in CLAIMS["tests/test_documents.py"].items() if "python" in kinds]
 )
@@ -214,6 +214,7 @@ def test_every_link_leads_somewhere(page: Path) -> None:
     assert broken == []
 
 
+@pytest.mark.ci
 def test_every_page_and_section_that_a_tracked_file_names_exists() -> None:
     """Docstrings, messages and specs name pages by their path in the repository."""
     search = ["git", "grep", "-I", "-o", "-E", r"docs/[A-Za-z0-9_/-]+\.md(#[A-Za-z0-9_-]+)?"]

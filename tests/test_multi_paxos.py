@@ -32,6 +32,7 @@ class Partitioned(Run):
             self.advance()
 
 
+@pytest.mark.ci
 def test_a_new_leader_has_no_work_for_decided_slots() -> None:
     run = Partitioned(NEW, THREE_LEARNERS)
     run.serve(500)
@@ -57,6 +58,7 @@ def test_acceptors_forget_only_what_half_of_the_learners_have() -> None:
     assert run.nodes["l1"].decided.items() <= run.nodes["l2"].decided.items()
 
 
+@pytest.mark.ci
 def test_a_learner_gets_forgotten_slots_from_the_others() -> None:
     run = Partitioned(NEW, THREE_LEARNERS)
     for cut in ({"l3"}, set(), {"l3"}, set(), {"l3"}):
@@ -70,7 +72,7 @@ def test_a_learner_gets_forgotten_slots_from_the_others() -> None:
     assert run.nodes["l3"].first == 200
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.parametrize("rolling", [True, False], ids=["rolling", "restarted"])
 def test_a_cluster_of_the_previous_version_keeps_its_log(tmp_path: Path, rolling: bool) -> None:
     old: Any = load(accordant.build(PREVIOUS, output=tmp_path, unproved=True).path)

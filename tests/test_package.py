@@ -14,6 +14,8 @@ import pytest
 from tests.manual import read
 from tests.processes import started
 
+pytestmark = pytest.mark.slow
+
 ROOT = Path(__file__).parents[1]
 PARTS = ("compiler", "runtime", "specs", "generated", "examples", "docs")
 FILES = ("pyproject.toml", "README.md", "LICENSE")
@@ -141,7 +143,6 @@ def up_and_down(directory: Path, accordant: Path, *arguments: str) -> None:
     assert any(line.startswith("up: ") for line in printed), printed
 
 
-@pytest.mark.slow
 def test_all_is_there_in_an_empty_folder(from_wheel: Path, tmp_path: Path) -> None:
     accordant = from_wheel / "accordant"
     with unchanged(from_wheel.parent):
@@ -168,7 +169,6 @@ def test_all_is_there_in_an_empty_folder(from_wheel: Path, tmp_path: Path) -> No
         assert "--transfers" in run(tmp_path, accordant, "example", "bank", "--help")
 
 
-@pytest.mark.slow
 def test_the_wheel_has_only_its_three_packages_and_adds_nothing_to_a_start(from_wheel):
     (packages,) = (from_wheel.parent / "lib").glob("python*/site-packages")
     names = {path.name for path in packages.iterdir() if path.suffix != ".dist-info"}
@@ -177,7 +177,6 @@ def test_the_wheel_has_only_its_three_packages_and_adds_nothing_to_a_start(from_
     assert b"ModuleNotFoundError" in subprocess.run(command, capture_output=True).stderr
 
 
-@pytest.mark.slow
 def test_a_projects_own_modules_are_its_own(from_wheel: Path, tmp_path: Path) -> None:
     for name, text in OWN.items():
         path = tmp_path / name
@@ -194,7 +193,6 @@ def test_a_projects_own_modules_are_its_own(from_wheel: Path, tmp_path: Path) ->
     assert "4 passed" in told
 
 
-@pytest.mark.slow
 def test_a_git_url_will_do(source: Path, tmp_path: Path) -> None:
     programs = install(tmp_path / "environment", f"git+{source.as_uri()}")
     assert ": ReliableBroadcast, for any number of " in run(

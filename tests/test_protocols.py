@@ -1,5 +1,7 @@
 """Each bundled module, driven through a typical run. These also serve as examples."""
 
+import pytest
+
 
 def drive(module, nodes, name, event, answers):
     """Take a step, then the steps of all messages that follow from it; return the outputs.
@@ -149,6 +151,7 @@ def test_prepared_commit():
     assert calls == ["prepare a", "prepare b", "decide", "commit a", "commit b"]
 
 
+@pytest.mark.ci
 def test_three_phase_commit():
     from generated import three_phase_commit as t
 

@@ -64,7 +64,8 @@ def test_a_written_proof_has_the_stated_length(spec):
     assert RESULTS[spec] == f"proved with {lines_of_proof(ROOT / f'{spec}.accord')} lines"
 
 
-@pytest.mark.slow
+@pytest.mark.ci
+@pytest.mark.slow(but=["benchmarks/papers/reduce"])
 @pytest.mark.parametrize("spec", WRITTEN)
 def test_a_written_proof_needs_no_inference(spec):
     path = ROOT / f"{spec}.accord"
@@ -72,7 +73,8 @@ def test_a_written_proof_needs_no_inference(spec):
     assert result.status == "proved", result.text
 
 
-@pytest.mark.slow
+@pytest.mark.ci
+@pytest.mark.slow(but=["benchmarks/papers/echo_server"])
 @pytest.mark.parametrize("spec", INFERRED)
 def test_a_proof_is_inferred(spec):
     one = bare(ROOT / f"{spec}.accord")

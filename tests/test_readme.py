@@ -218,7 +218,8 @@ def test_the_quick_start_shows_all_code_of_its_starter() -> None:
     assert shown == starter.partition("\ndefinition ")[0]
 
 
-@pytest.mark.ci_cases(*GUIDE, "README.md")
+@pytest.mark.ci
+@pytest.mark.slow(but=["README.md", "docs/protocols/failed-proof.md"])
 @pytest.mark.parametrize("document", [*GUIDE, *OTHER_PAGES])
 def test_console_blocks(
     document: str,
@@ -255,7 +256,7 @@ def test_console_blocks(
             finish(shell)
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_the_billing_service_is_proved_and_passes_its_tests(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -293,6 +294,7 @@ def test_every_spec_of_the_guide_is_finished() -> None:
 
 
 @pytest.mark.ci
+@pytest.mark.slow(but=["ring"])
 @pytest.mark.parametrize("name", [*FINISHED, *LINKED])
 def test_a_finished_spec_claims_enough(
     name: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, proofs: Path

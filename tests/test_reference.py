@@ -7,6 +7,7 @@ from docs.tooling.reference.metrics import metrics_in
 from tests.command.running import assert_current
 
 
+@pytest.mark.ci(only=["api-runtime.md"])
 @pytest.mark.parametrize("name", NAMES)
 def test_a_generated_page_is_current(name):
     assert_current(*page(name))

@@ -10,6 +10,8 @@ import pytest
 from tests.packages import ROOT
 from tests.test_stages import script
 
+pytestmark = pytest.mark.slow
+
 TESTS = """
 import os
 from pathlib import Path
@@ -76,7 +78,6 @@ def slow(tmp_path):
     return run
 
 
-@pytest.mark.ci
 def test_a_second_run_takes_only_what_has_not_passed(slow, tmp_path):
     left = ["fails", "fails_afterwards", "is_skipped", "is_interrupted"]
     assert slow(broken="tests") == (1, left)
@@ -86,12 +87,10 @@ def test_a_second_run_takes_only_what_has_not_passed(slow, tmp_path):
     assert slow("--list") == (1, ["lint", "site", "types", "released", "passes", *left])
 
 
-@pytest.mark.slow
 def test_a_failed_stage_is_listed_and_does_not_end_the_run(slow):
     assert slow(broken="types") == (1, ["types"])
 
 
-@pytest.mark.slow
 def test_nothing_counts_if_files_change_during_the_run(slow, tmp_path):
     assert slow(broken="edit") == (1, [])
     (tmp_path / "edited").unlink()

@@ -14,6 +14,7 @@ def answer(result: int | str, instance: Instance, directory: Path) -> int | str:
     return result
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(sys.platform != "linux", reason="the benchmark reads /proc")
 @pytest.mark.parametrize(("result", "passes"), [(288, True), (287, False), ("violated", False)])
 @pytest.mark.filterwarnings("ignore:.*fork:DeprecationWarning")

@@ -163,7 +163,7 @@ def test_the_complete_package_has_the_same_requirements() -> None:
     assert set(dependencies(ROOT / "runtime")) < set(dependencies(ROOT))
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_places_and_commands_load_without_the_extras_of_others() -> None:
     modules = [name for name in places._MODULES.values() if not name.endswith(("postgresql", "s3"))]
     for name in ("store", "commit", "queue", "members", "certs", "cluster"):
@@ -179,7 +179,8 @@ def contents(wheel: Path) -> dict[str, bytes]:
         return {name: archive.read(name) for name in archive.namelist()}
 
 
-@pytest.mark.slow
+@pytest.mark.ci
+@pytest.mark.slow(only=["accordant"])
 @pytest.mark.parametrize("name", ["accordant", "accordant_runtime"])
 def test_a_wheel_is_fit_for_a_package_index(name: str, wheels: dict[str, Path]) -> None:
     files = contents(wheels[name])
@@ -195,7 +196,7 @@ def test_a_wheel_is_fit_for_a_package_index(name: str, wheels: dict[str, Path]) 
     assert f"Programming Language :: Python :: {tested}" in metadata.get_all("Classifier", [])
 
 
-@pytest.mark.slow
+@pytest.mark.ci
 def test_the_complete_wheel_has_the_skill(wheels: dict[str, Path]) -> None:
     skill = contents(wheels["accordant"])["accordant/.agents/skills/accordant/SKILL.md"]
     assert skill == library.SKILL.read_bytes()
@@ -224,6 +225,7 @@ def test_atomic_commit_finds_its_generated_module(environment: Path, tmp_path: P
     assert Path(found.strip()).is_relative_to(packages / "accordant_runtime_only")
 
 
+@pytest.mark.ci
 def test_every_extra_that_is_advised_exists() -> None:
     def extras(project: Path) -> dict[str, list[str]]:
         found = tomllib.loads((project / "pyproject.toml").read_text("utf-8"))["project"]

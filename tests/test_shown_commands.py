@@ -228,6 +228,7 @@ def test_commands_are_found_wherever_a_page_shows_them() -> None:
     assert commands_in(text) == expected
 
 
+@pytest.mark.ci
 def test_the_tables_are_current() -> None:
     assert {*ARGUMENTS, *ELSEWHERE} <= COMMANDS
     assert [name for name in VALUES if not any(name in command for command in COMMANDS)] == []
@@ -235,15 +236,8 @@ def test_the_tables_are_current() -> None:
         assert command in (ROOT / path).read_text("utf-8")
 
 
-@pytest.mark.slow_cases("*")
-@pytest.mark.default_cases("accordant cache clear")
-@pytest.mark.parametrize(
-    "command",
-    [
-        pytest.param(command, marks=[] if command.startswith("accordant ") else [pytest.mark.slow])
-        for command in sorted(OTHERS)
-    ],
-)
+@pytest.mark.slow
+@pytest.mark.parametrize("command", sorted(OTHERS))
 def test_a_command_succeeds(command: str, shell: Shell, tmp_path: Path) -> None:
     if command.startswith("accordant cache"):
         shell.environment["ACCORDANT_CACHE"] = str(tmp_path / "cache")

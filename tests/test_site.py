@@ -29,6 +29,7 @@ def build(root, files):
     return site.build(root, root / "site")
 
 
+@pytest.mark.slow
 def test_links_lead_out_of_the_manual_and_back(tmp_path):
     assert build(tmp_path, FILES) == 0
     first = (tmp_path / "site/guide/first.html").read_text("utf-8")
@@ -43,6 +44,7 @@ def test_links_lead_out_of_the_manual_and_back(tmp_path):
     assert not re.search(r'<(link|script|img)\b[^>]*"(https?:)?//', first)
 
 
+@pytest.mark.slow
 @needs_browser
 def test_a_search_shows_excerpts_in_a_site_that_is_opened_from_disk(tmp_path):
     assert build(tmp_path, FILES | {PAGE: FILES[PAGE] + "\nAny two majorities overlap.\n"}) == 0

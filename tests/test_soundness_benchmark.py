@@ -23,6 +23,7 @@ def run_in_process(arguments: list[str], directory: Path) -> tuple[int, str, str
     return result.code, result.out, result.err
 
 
+@pytest.mark.regression
 @pytest.mark.ci
 @each_mutant
 def test_a_wrong_spec_has_its_verdict(mutant: Mutant, tmp_path: Path) -> None:
@@ -38,7 +39,7 @@ def test_a_mutant_proves_its_wrong_spec(mutant: Mutant) -> None:
     assert outcome(mutant, mutate=True, check=False) == ("proved", "")
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_spec_that_fails_for_another_reason_fails_the_benchmark(monkeypatch, capsys) -> None:
     key = "reverts", "loop_reads_own_write"
     broken = {key: replace(MUTANTS[key], spec="protocol")}
@@ -48,6 +49,7 @@ def test_a_spec_that_fails_for_another_reason_fails_the_benchmark(monkeypatch, c
     assert "reverts, wrong verdict: 1" in capsys.readouterr().out
 
 
+@pytest.mark.ci
 def test_every_edit_applies_and_gives_python() -> None:
     texts = {name: edited(mutant) for (_, name), mutant in MUTANTS.items()}
     assert [name for name, files in texts.items() if not files] == []
@@ -66,6 +68,7 @@ def spec_of(text: str) -> Spec:
     return Spec(Source("spec.accord", text))
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("file", "name", "claim"),
     [
@@ -87,6 +90,7 @@ def test_the_interpreter_finds_the_violation(file: str, name: str, claim: str) -
     assert violation.claim.lstrip("`").startswith(claim)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "mode", "old", "new"),
     [
@@ -101,7 +105,7 @@ def test_a_repaired_upgrade_has_no_violation(name: str, mode: str, old: str, new
     assert (found.violation, found.undecided) == (None, {})
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("file", "name", "expected"),
     [

@@ -6,7 +6,6 @@ import shutil
 import subprocess
 import sys
 import tomllib
-from types import SimpleNamespace
 
 import pytest
 from packaging.requirements import Requirement
@@ -14,7 +13,7 @@ from packaging.utils import canonicalize_name
 
 from tests import stages
 from tests.compiling import ROOT
-from tests.selection import lists
+from tests.faults.seeding import faults
 
 
 def ci(*arguments, root=ROOT, **variables):
@@ -48,9 +47,7 @@ def test_the_readme_has_the_test_command_that_ci_runs():
 
 def test_the_workflow_is_valid_and_runs_every_stage():
     path = ROOT / ".github/workflows/ci.yml"
-    named = " ".join(
-        re.findall(r"(?m)- stages: ([a-z ]+)$", path.read_text())
-    ).split()
+    named = " ".join(re.findall(r"(?m)- stages: ([a-z ]+)$", path.read_text())).split()
     shards = re.search(r"shard: \[(.*)\]", path.read_text())[1].split(", ")
     named += [f"shard-{number}" for number in shards]
     assert set(named) == {*ci("--list").stdout.split(), "shard"} - {"programs", "install"}
@@ -60,6 +57,7 @@ def test_the_workflow_is_valid_and_runs_every_stage():
     assert done.returncode == 0, done.stdout
 
 
+@pytest.mark.ci
 def test_no_test_lies_where_pytest_does_not_look():
     search = ["git", "grep", "-lE", "^(async )?def test_", "--", "tests/*.py"]
     files = subprocess.run(search, cwd=ROOT, capture_output=True, text=True, check=True).stdout
@@ -67,34 +65,36 @@ def test_no_test_lies_where_pytest_does_not_look():
     assert unseen == ["tests/examples/billing_cases.py"]  # test_readme.py runs it after a build
 
 
-def test_the_shards_take_equally_long():
-    seconds = {f"slow{number}": 1.0 + number**2 % 97 for number in range(30 * stages.SHARD_COUNT)}
-    markers = {test: {"slow", "ci"} for test in [*seconds, "new"]}
-    markers |= {"plain": set(), "guard": {"ci"}, "spec": {"build"}}
-    assigned = stages.assign(markers, seconds)
-    assert [assigned[test] for test in ("plain", "guard", "spec")] == ["tests", "guards", "build"]
-    assert assigned["new"] in stages.SHARDS
-    sums = [sum(s for t, s in seconds.items() if assigned[t] == one) for one in stages.SHARDS]
-    assert sum(sums) == sum(seconds.values())
-    assert max(sums) < 1.02 * min(sums)
+def test_a_slow_test_has_the_same_shard_in_every_process_and_all_shards_are_used():
+    assert stages.stage_of("tests/test_it.py::test_it", {"slow"}) == "shard-27"
+    assert {stages.stage_of(f"test[{n}]", {"slow"}) for n in range(1000)} == set(stages.SHARDS)
 
 
-def test_a_slow_test_runs_for_every_commit_once_it_is_known_to_be_cheap():
-    markers = {test: {"slow"} for test in ("cheap", "costly", "new")}
-    assigned = stages.assign(markers, {"cheap": 0.9, "costly": 1.1})
-    assert [test for test in markers if assigned[test] == "guards"] == ["cheap"]
+def selected(folder, markers, *arguments):
+    """Collect a test with these markers and three cases; return the selected ones, or the error."""
+    (folder / "test_it.py").write_text(
+        "import pytest\n"
+        + "".join(f"@pytest.mark.{marker}\n" for marker in markers)
+        + "@pytest.mark.parametrize('case', ['a', 'b1', 'b2'])\ndef test_it(case): pass\n"
+    )
+    options = ["-p", "tests.stages", "-c", ROOT / "pyproject.toml", "--rootdir", folder]
+    done = subprocess.run(
+        [sys.executable, "-m", "pytest", *options, "--collect-only", *arguments, folder],
+        env=os.environ | {"PYTHONPATH": str(ROOT), "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"},
+        capture_output=True,
+        text=True,
+    )
+    return done.stderr or re.findall(r"::test_it\[(.*)\]", done.stdout)
 
 
-def test_moved_tests_go_to_the_shards_and_short_ones_stay_with_their_file():
-    seconds = {"a::cheap": 0.5, "a::short": 3, "a::long": 50, "a::kept": 3, "b::short": 3}
-    markers = {test: {"ci"} for test in seconds} | {"a::cheap": {"slow"}}
-    assert stages.assign(markers, seconds, seconds.keys() - {"a::kept"}) == {
-        "a::kept": "guards",
-        "a::long": "shard-1",
-        "a::cheap": "shard-2",
-        "a::short": "shard-2",
-        "b::short": "shard-3",
-    }
+@pytest.mark.ci
+def test_a_marker_can_be_limited_to_some_cases(tmp_path):
+    markers = ["ci(only=['b*'])", "slow(but=['a', 'b1'])"]
+    assert selected(tmp_path, markers) == ["a"]
+    assert selected(tmp_path, markers, "--stage", "ci") == ["b1"]
+    assert selected(tmp_path, markers, "-m", "slow") == ["b2"]
+    assert "match no case" in selected(tmp_path, ["slow(but=['a', 'c'])"])
+    assert "takes only=[...] or but=[...]" in selected(tmp_path, ["slow('a')"])
 
 
 def collects_all(config):
@@ -102,76 +102,26 @@ def collects_all(config):
     return config.args == config.getini("testpaths") and not is_partial
 
 
-@pytest.fixture
-def stage_of(request):
-    return {item.nodeid: stage for item, stage in request.config.stash[stages.COLLECTED].items()}
-
-
-@pytest.mark.quick
-def test_the_guards_of_each_folder_keep_to_its_budget(stage_of):
-    seconds = stages.durations()
-    guards = [test for test, stage in stage_of.items() if stage == "guards"]
-    unlisted = [test for test in guards if test not in seconds]
-    assert unlisted == [], "run their files with ACCORDANT_RECORD_DURATIONS=new"
-    spent = {test: seconds[test] for test in guards}
-    over = lists.over_budget(spent, lists.budgets(), lists.required())
-    assert over == {}, "see Budgets in CONTRIBUTING.md"
-    assert sum(lists.budgets().values()) <= 3800
-
-
-@pytest.mark.quick
-def test_every_known_fault_is_tested_in_every_run(request, stage_of):
-    required = lists.required()
-    rare = [test for test, stage in stage_of.items() if stage not in ("tests", "guards")]
-    assert [test for test in rare if lists.names_of(test) & required] == []
+def test_every_known_fault_is_tested_in_every_run(request):
+    catching = {fault.caught_by for fault in faults().values()}
+    found, rare = set(), []
+    for item, stage in request.config.stash[stages.COLLECTED].items():
+        names = {item.nodeid, item.nodeid.partition("[")[0]} & catching
+        found |= names
+        if stage not in ("tests", "ci") and (names or item.get_closest_marker("regression")):
+            rare.append(item.nodeid)
+    assert rare == [], "these catch known faults; see Known faults in CONTRIBUTING.md"
     if collects_all(request.config):
-        names = {name for test in stage_of for name in lists.names_of(test)}
-        assert required - names == set(), "correct these names in kept.toml or tests/faults"
-        assert lists.moved() - names == set(), "correct these names in moved.txt"
+        assert catching - found == set(), "correct these `caught_by` in tests/faults"
 
 
-def test_the_quick_tests_are_light_and_leave_out_no_folder(request):
-    seconds = stages.durations()
+def test_the_quick_tests_leave_out_no_folder(request):
     collected = request.config.stash[stages.COLLECTED]
     quick = [item for item, stage in collected.items() if stage == "tests"]
-    heavy = [item for item in quick if seconds.get(item.nodeid, 0) >= stages.HEAVY]
-    assert all(item.get_closest_marker("quick") for item in heavy)
     if collects_all(request.config):
         assert {item.nodeid.split("/")[1] for item in quick} >= {
             folder.name for folder in (ROOT / "tests").iterdir() if any(folder.rglob("test_*.py"))
         }
-
-
-@pytest.mark.parametrize(("count", "workers"), [(0, 3), (2, 3), (5, 3), (40, 3), (40, 2)])
-def test_starting_long_tests_early_loses_none(count, workers):
-    items = [SimpleNamespace(nodeid=number) for number in range(count)]
-    seconds = {number: 100.0 + number for number in range(count)[-4:]}
-    ordered = [item.nodeid for item in stages.long_first(items, seconds, workers)]
-    assert sorted(ordered) == list(range(count))
-    assert ordered[:1] == sorted(seconds)[-1:]
-
-
-def test_recording_keeps_the_tests_that_did_not_run(tmp_path):
-    kept, run = (f"tests/test_stages.py::test_the_shards_take_equally_long[{n}]" for n in "ab")
-    table = tmp_path / "durations.tsv"
-    table.write_text(f"{stages.HEADER}5\t{kept}\n7\t{run}\n9\ttests/test_gone.py::test_it\n")
-    recorder = stages.Recorder(table)
-    for seconds in (0.01, 0.02):  # setup and call
-        recorder.pytest_runtest_logreport(SimpleNamespace(nodeid=run, duration=seconds))
-    recorder.pytest_sessionfinish()
-    assert stages.durations(table) == {kept: 5, run: 0.03}
-
-
-@pytest.mark.parametrize(("only_new", "shrunk"), [(True, 8), (False, 1)])
-def test_a_faster_machine_records_on_the_scale_of_the_table(tmp_path, only_new, shrunk):
-    tests = [f"tests/test_stages.py::test_the_shards_take_equally_long[{n}]" for n in range(7)]
-    table = tmp_path / "durations.tsv"
-    table.write_text(stages.HEADER + "".join(f"8\t{test}\n" for test in tests[:-1]))
-    recorder = stages.Recorder(table, only_new=only_new)
-    for test, seconds in zip(tests, [2, 2, 2, 2, 2, 0.25, 3], strict=True):
-        recorder.pytest_runtest_logreport(SimpleNamespace(nodeid=test, duration=seconds))
-    recorder.pytest_sessionfinish()
-    assert [*stages.durations(table).values()] == [8, 8, 8, 8, 8, shrunk, 12]
 
 
 def script(path, text, prints=None):
@@ -195,6 +145,7 @@ def summary(done):
     return sorted(f"{row[0]} {row[-1]}" for row in rows if row[0] != "total")
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("types", "released", "code", "rows"),
     [
@@ -212,6 +163,7 @@ def test_either_of_two_concurrent_stages_can_end_the_run(tmp_path, types, releas
     assert "survived" not in done.stdout
 
 
+@pytest.mark.ci
 def test_a_new_clone_gets_the_cache_of_the_last_mypy_that_passed(tmp_path):
     def found_by(clone, code):
         mypy = f"mkdir -p .mypy_cache; ls .mypy_cache > found; touch .mypy_cache/{clone}"
@@ -227,13 +179,14 @@ def test_a_new_clone_gets_the_cache_of_the_last_mypy_that_passed(tmp_path):
     assert found_by("fourth", 0) == []
 
 
-def test_guards_and_shards_share_one_run_of_pytest(tmp_path):
+def test_ci_tests_and_shards_share_one_run_of_pytest(tmp_path):
     checkout(tmp_path, pytest='echo with "$@"')
-    done = ci("guards", "shard-2", "shard-11", root=tmp_path)
-    assert "--stage guards --stage shard-2 --stage shard-11\n" in done.stdout
-    assert summary(done) == ["guards+shard-2+shard-11 passed"]
+    done = ci("ci", "shard-2", "shard-11", root=tmp_path)
+    assert "--stage ci --stage shard-2 --stage shard-11\n" in done.stdout
+    assert summary(done) == ["ci+shard-2+shard-11 passed"]
 
 
+@pytest.mark.ci
 def test_consecutive_runs_on_a_machine_take_turns(tmp_path):
     checkout(tmp_path, pytest='echo turn "$ACCORDANT_TURN" with "$@"', ruff="")
     script(tmp_path / "bin/git", "", prints="0000020123")
@@ -243,13 +196,13 @@ def test_consecutive_runs_on_a_machine_take_turns(tmp_path):
         done = ci(*names, root=tmp_path, PATH=path, **variables)
         return re.findall(r"turn (\w+) with .*--stage (\S+)", done.stdout)
 
-    assert runs("build", "shard") == [("33", "build"), ("33", "shard-1")]
+    assert runs("build", "shard") == [("33", "build"), ("33", "shard-2")]
     assert runs("lint") == []
     assert runs("shard", ACCORDANT_TURN="7") == [("7", "shard-8")]
     assert runs("build", "shard", ACCORDANT_TURN="all") == [("all", "build")]
-    assert runs("shard") == [("34", "shard-2")]
+    assert runs("shard") == [("34", "shard-3")]
     (tmp_path / "kept/turn").write_text("damaged")
-    assert runs("shard") == [("33", "shard-1")]
+    assert runs("shard") == [("33", "shard-2")]
     assert ci("shard", root=tmp_path, ACCORDANT_TURN="next").returncode == 2
 
 
@@ -273,6 +226,7 @@ def test_every_requirement_is_pinned_to_a_version_that_it_allows():
         assert one.specifier.contains(versions[canonicalize_name(one.name)], prereleases=True)
 
 
+@pytest.mark.ci
 @pytest.mark.skipif(sys.platform != "linux", reason=".ci/programs needs Linux")
 def test_an_installation_is_reused_until_its_definition_changes(tmp_path):
     checkout(root := tmp_path / "checkout")
@@ -303,7 +257,7 @@ def test_an_installation_is_reused_until_its_definition_changes(tmp_path):
 
 def test_a_failed_stage_ends_the_run(tmp_path):
     checkout(tmp_path, ruff="", mypy="exit 7", pytest="")
-    done = ci("lint", "types", "guards", root=tmp_path)
+    done = ci("lint", "types", "ci", root=tmp_path)
     assert (done.returncode, "pytest ran" in done.stdout) == (7, False)
     assert summary(done) == ["lint passed", "types FAILED"]
     unknown = ci("lint", "typos", root=tmp_path)

@@ -44,12 +44,14 @@ def test_affinity_and_quotas_limit_the_workers(
     assert usable_cpus(tmp_path) == expected
 
 
+@pytest.mark.ci
 def test_nothing_else_counts_processors() -> None:
     root = Path(__file__).parents[1]
     files = [*root.glob("compiler/**/*.py"), *root.glob("runtime/**/*.py")]
     assert [file.name for file in files if "cpu_count(" in file.read_text("utf-8")] == ["cpus.py"]
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("stub", [b"#!/bin/sh\nprintf '\\377' >&2; exit 1\n", b"\0"])
 def test_a_compiler_that_fails_hides_no_other(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, stub: bytes
@@ -112,7 +114,7 @@ for package in ("accordant.api", "accordant.pipeline", "accordant.command"):
 """
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_only_commands_that_run_nodes_need_posix_modules() -> None:
     command = [sys.executable, "-c", WITHOUT_POSIX]
     failed = subprocess.run(command, capture_output=True, text=True, check=True).stdout.split()

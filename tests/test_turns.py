@@ -94,6 +94,7 @@ def test_the_time_limit_interrupts_a_search_that_spends_nothing(monkeypatch):
         limited(0.1, lambda: winner(hanging))
 
 
+@pytest.mark.slow
 def test_the_speed_of_the_clock_changes_nothing(monkeypatch):
     def search():
         return find(registration(REGISTRATION), Options(seconds=1e6, states=500))

@@ -30,7 +30,7 @@ jobs:
           - stages: released
           - stages: build
           - stages: tests
-          - stages: guards
+          - stages: ci
           - stages: shard
     env:
       ACCORDANT_TURN: ${{ github.event_name == 'schedule' && 'all' || github.run_number }}

@@ -50,6 +50,7 @@ def test_a_bundled_spec_is_proved(proofs):
 
 
 @pytest.mark.ci
+@pytest.mark.slow(only=["weak.accord"])
 @pytest.mark.parametrize("spec", ["once.accord", "forgetful.accord", "weak.accord"])
 def test_the_command_line_reports_the_same(spec):
     first = accordant.verify(Path(spec))
@@ -62,6 +63,7 @@ def test_the_command_line_reports_the_same(spec):
     renders(again)
 
 
+@pytest.mark.ci
 def test_a_refuted_spec_is_false_and_has_a_counterexample():
     result = accordant.verify("forgetful.accord", cache=False)
     assert not result
@@ -69,7 +71,7 @@ def test_a_refuted_spec_is_false_and_has_a_counterexample():
     assert "crash" in result.counterexample.text
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_report_names_the_option_that_kept_a_spec_from_being_proved():
     assert "the time limit was reached" in accordant.verify("paxos", timeout=0.01, cache=False).text
     Path("lockstep.accord").write_text(f"{LOCKSTEP}safety grows: Node.a >= 0\n")
@@ -103,6 +105,7 @@ def test_a_cache_directory_is_used_for_that_call_only(work):
     assert list((work / "mine" / "reports").iterdir())
 
 
+@pytest.mark.ci
 def test_threads_may_call_at_once():
     specs = ["once.accord", "forgetful.accord"] * 2
     with ThreadPoolExecutor(4) as threads:
@@ -110,6 +113,7 @@ def test_threads_may_call_at_once():
     assert [result.status for result in results] == ["proved", "refuted"] * 2
 
 
+@pytest.mark.ci
 def test_infer_writes_invariants():
     result = accordant.infer("weak.accord", write=True)
     assert result.status == "proved"
@@ -119,6 +123,7 @@ def test_infer_writes_invariants():
     renders(result)
 
 
+@pytest.mark.ci
 def test_explore():
     size = {"Store": 1, "Value": 2}
     result = accordant.explore("once.accord", size=size)
@@ -131,6 +136,8 @@ def test_explore():
     renders(broken)
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_an_exploration_says_that_it_lacks_sets_of_larger_integers():
     Path("sets.accord").write_text(
         "protocol P\nrequest Go\nmessage M(s: set int)\nrole S single:\n    n: int = 1\n"
@@ -140,6 +147,7 @@ def test_an_exploration_says_that_it_lacks_sets_of_larger_integers():
     assert "without messages with sets" in accordant.explore("sets.accord", size="int=1").text
 
 
+@pytest.mark.regression
 @pytest.mark.ci
 def test_an_exploration_that_is_cut_short_is_unknown():
     result = accordant.explore("paxos", size={"Acceptor": 5, "Ballot": 5}, time=1)
@@ -159,6 +167,8 @@ def test_build_load_and_simulate():
     renders(result)
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_a_time_limit_during_shrinking_keeps_the_violation(monkeypatch):
     from accordant.deadline import OutOfTime
 
@@ -172,7 +182,7 @@ def test_a_time_limit_during_shrinking_keeps_the_violation(monkeypatch):
     renders(result)
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_violation_is_saved_only_on_request(work):
     with pytest.raises(accordant.SpecError, match="not proved"):
         accordant.build("forgetful.accord")
@@ -189,7 +199,7 @@ def test_a_violation_is_saved_only_on_request(work):
     renders(replayed)
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_check_trace(work):
     (work / "good").mkdir()
     (work / "bad").mkdir()
@@ -202,6 +212,7 @@ def test_check_trace(work):
     renders(bad)
 
 
+@pytest.mark.regression
 @pytest.mark.parametrize(
     ("function", "argument", "options", "message"),
     [

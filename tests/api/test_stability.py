@@ -4,6 +4,7 @@ import re
 from importlib import import_module
 from pathlib import Path
 
+import pytest
 from accordant.command import main
 from accordant.document.common import SCHEMA_VERSION
 from accordant.document.status import EXIT_CODES
@@ -45,6 +46,7 @@ def listed_names():
     return found
 
 
+@pytest.mark.ci
 def test_a_listed_module_exports_exactly_the_listed_names():
     listed = listed_names()
     assert PAGES.keys() <= listed.keys()
@@ -76,6 +78,7 @@ def test_the_version_of_the_schema_is_listed():
     assert f"`schema_version` is {SCHEMA_VERSION}." in read(f"{PAGE}#json-fields")
 
 
+@pytest.mark.ci
 def test_each_stored_format_is_listed_with_its_newest_version():
     newest = {}
     for path in NAMES.values():

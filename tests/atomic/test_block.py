@@ -20,6 +20,7 @@ from tests.servers.postgresql import PASSWORD, USER, PgBouncer, shared
 pytestmark = pytest.mark.ci
 
 
+@pytest.mark.slow(but=["pg8000", "psycopg2"])
 def test_a_block_commits_all_or_none(bank, databases, both):
     """Each part uses the same connections again, so the one before must have left them usable."""
     east, west = both
@@ -93,6 +94,7 @@ def test_one_session_with_two_binds(bank, databases):
         assert (payer.balance, commits) == (99, [session])
 
 
+@pytest.mark.slow
 def test_connections_from_before_a_restart_fail_as_they_usually_do(bank, databases, servers):
     """So SQLAlchemy's pool drops its connection, and the next block works."""
     pooled = create_engine(bank.west.replace("postgresql:", "postgresql+psycopg:"))
@@ -136,6 +138,7 @@ def test_a_session_on_asyncpg_is_refused(bank, databases):
         asyncio.run(main())
 
 
+@pytest.mark.slow(only=["connect"])
 @pytest.mark.parametrize("kind", [psycopg.connect, lambda url: Session(engine(url))])
 def test_a_server_that_cannot_prepare_is_refused_before_the_block(bank, kind):
     url = shared().database()
@@ -190,6 +193,7 @@ def test_behind_a_pooler(bank, servers):
         assert (bank.moved(), bank.prepared(), bank.kept()) == ((1, 1), [], 0)
 
 
+@pytest.mark.slow
 @pytest.mark.filterwarnings("ignore:.*fork:DeprecationWarning")
 def test_a_fork_has_its_own_connections(bank, databases):
     bank.transfer(databases)
@@ -210,6 +214,7 @@ def test_a_fork_has_its_own_connections(bank, databases):
     assert (bank.moved(), bank.prepared()) == ((42, 42), [])
 
 
+@pytest.mark.regression
 def test_a_pipeline_can_be_inside_the_block_but_not_around_it(bank, databases):
     """In a pipeline, PREPARE would return before the server has answered."""
     with bank.connections() as (east, west):
@@ -224,6 +229,7 @@ def test_a_pipeline_can_be_inside_the_block_but_not_around_it(bank, databases):
     assert (bank.moved(), bank.prepared()) == ((1, 1), [])
 
 
+@pytest.mark.regression
 def test_a_caught_failure_of_a_flush_aborts_although_the_session_has_no_branch(bank, databases):
     def refuse(*_):
         raise psycopg.OperationalError("too many clients")
@@ -238,6 +244,7 @@ def test_a_caught_failure_of_a_flush_aborts_although_the_session_has_no_branch(b
         assert (bank.moved(), bank.prepared()) == ((0, 0), [])
 
 
+@pytest.mark.regression
 def test_the_connection_of_a_session_cannot_commit_in_the_block(bank, databases):
     with (
         engine(bank.east).connect() as connection,
@@ -256,6 +263,7 @@ def test_the_connection_of_a_session_cannot_commit_in_the_block(bank, databases)
     assert (bank.moved(), bank.prepared()) == ((1, 1), [])
 
 
+@pytest.mark.regression
 def test_a_block_that_has_committed_does_not_raise(bank, databases, caplog):
     """Its caller would take it for rolled back, and run it again."""
     with Session(engine(bank.east)) as east, Session(engine(bank.west)) as west:

@@ -94,6 +94,7 @@ def own():
 
 
 @pytest.mark.ci
+@pytest.mark.slow(only=["earlier"])
 @pytest.mark.parametrize("is_recorded", [True, False], ids=["recorded", "earlier"])
 def test_a_dump_of_the_decisions_rolls_nothing_back(bank, servers, is_recorded, capsys):
     transfer(bank)

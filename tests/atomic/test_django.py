@@ -9,7 +9,7 @@ from tests.compiling import ROOT
 
 
 @pytest.mark.ci
-@pytest.mark.ci_cases("pool")
+@pytest.mark.slow(but=["pool"])
 @pytest.mark.parametrize("driver", ["pool", "psycopg", "psycopg2"])
 def test_blocks_on_djangos_connections(bank, driver):
     command = [sys.executable, "-m", "tests.atomic.django_program"]

@@ -35,6 +35,7 @@ def test_the_application_is_killed(bank, databases, calls):
     assert outcome == (Outcome.COMMITTED if committed else Outcome.ABORTED)
 
 
+@pytest.mark.slow(only=["east-2-OutcomeUnknown"])
 @pytest.mark.parametrize(
     ("server", "calls", "error"),
     [
@@ -88,6 +89,7 @@ def test_the_id_tells_what_became_of_an_unknown_outcome(bank, servers, fault, ou
     assert bank.prepared() == []
 
 
+@pytest.mark.slow
 def test_nothing_is_prepared_while_the_decisions_are_known_to_be_down(bank, servers):
     with bank.databases(decisions=servers["east"].database()) as databases:
         bank.transfer(databases)

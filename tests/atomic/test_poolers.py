@@ -27,7 +27,7 @@ def pooled(bank, servers):
     return start
 
 
-@pytest.mark.ci_cases("connection", "psycopg2")
+@pytest.mark.slow(but=["connection"])
 @pytest.mark.parametrize("driver", DRIVERS)
 def test_one_server_connection_is_enough_in_transaction_mode(bank, pooled, driver, caplog):
     with (
@@ -63,7 +63,7 @@ def test_a_session_needs_no_second_connection_after_a_restart(bank, pooled, serv
         assert bank.moved() == (2, 2)
 
 
-@pytest.mark.ci_cases("*-connection")
+@pytest.mark.slow(but=["session-connection"])
 @pytest.mark.parametrize("driver", ["connection", "psycopg2"])
 @pytest.mark.parametrize("mode", ["transaction", "session"])
 def test_blocks_can_fill_the_pool_at_the_first_use(bank, pooled, mode, driver):

@@ -36,7 +36,7 @@ def move(east, west):
     run(west, GET)
 
 
-@pytest.mark.ci_cases("connection-*")
+@pytest.mark.slow(but=["connection-TimeLimit"])
 @pytest.mark.parametrize("kind", [TimeLimit, KeyboardInterrupt])
 @pytest.mark.parametrize("driver", DRIVERS)
 def test_a_signal_at_any_moment(bank, databases, driver, kind):
@@ -44,6 +44,7 @@ def test_a_signal_at_any_moment(bank, databases, driver, kind):
     interrupt_everywhere(bank, databases, partial(connected, bank, driver), move, kind, stride)
 
 
+@pytest.mark.slow
 def test_a_signal_in_a_listener_is_not_taken_for_its_failure(bank, databases):
     with raising(TimeLimit) as handler, connected(bank, "psycopg") as both:
         event.listen(both[0], "after_commit", lambda _: interrupt())
@@ -53,7 +54,7 @@ def test_a_signal_in_a_listener_is_not_taken_for_its_failure(bank, databases):
     assert bank.moved() == (1, 1)
 
 
-@pytest.mark.ci_cases("connection")
+@pytest.mark.slow
 @pytest.mark.parametrize("driver", ["connection", "psycopg", "pg8000"])
 def test_a_signal_ends_a_wait_for_the_server(bank, databases, driver):
     def send():
@@ -75,6 +76,7 @@ def test_a_signal_ends_a_wait_for_the_server(bank, databases, driver):
     assert (bank.moved(), bank.prepared()) == ((0, 0), [])
 
 
+@pytest.mark.slow
 def test_a_block_keeps_a_handler_that_is_written_in_c(bank, databases, tmp_path):
     with raising(TimeLimit), (tmp_path / "stacks").open("w") as file:
         faulthandler.register(signal.SIGUSR1, file, all_threads=False, chain=True)

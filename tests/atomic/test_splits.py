@@ -14,7 +14,7 @@ pytestmark = pytest.mark.ci
 MESSAGE = "its transaction in `east`, .* may have been committed"
 
 
-@pytest.mark.ci_cases("connection")
+@pytest.mark.slow(but=["connection"])
 def test_sql_that_ends_a_branch_is_reported(bank, databases, both):
     for verb in ("COMMIT", "END", "ROLLBACK", "ABORT"):
         for rest in ("", " AND CHAIN", "; BEGIN"):
@@ -26,7 +26,7 @@ def test_sql_that_ends_a_branch_is_reported(bank, databases, both):
     assert bank.moved() == (7, 1)
 
 
-@pytest.mark.ci_cases("connection", "psycopg2")
+@pytest.mark.slow(but=["connection"])
 def test_a_later_error_does_not_pass_for_a_rollback(bank, databases, both):
     east = both[0]
 
@@ -43,7 +43,7 @@ def test_a_later_error_does_not_pass_for_a_rollback(bank, databases, both):
     assert (bank.moved(), bank.prepared()) == ((4, 0), [])
 
 
-@pytest.mark.ci_cases("connection")
+@pytest.mark.slow
 def test_a_block_leaves_no_warning_in_the_servers_log(databases, both, servers):
     log = servers["east"].directory / "log"
     before = len(log.read_text())

@@ -49,7 +49,7 @@ def cancelling(pair):
             is_over = True
 
 
-@pytest.mark.ci_cases("connection")
+@pytest.mark.slow(but=["connection"])
 @pytest.mark.parametrize("driver", DRIVERS)
 def test_a_branch_that_the_standby_lacks_is_no_vote(bank, pair, driver):
     bank.west = pair.primary.url()
@@ -121,7 +121,7 @@ def test_a_decision_that_the_standby_lacks_is_no_answer(bank, pair):
         assert databases.outcome(unknown.value.id) == Outcome.COMMITTED
 
 
-@pytest.mark.ci_cases("decisions-direct")
+@pytest.mark.slow(but=["decisions-direct"])
 @pytest.mark.parametrize("route", ["direct", "pooled"])
 @pytest.mark.parametrize("place", ["decisions", "west"])
 def test_a_block_that_gives_up_leaves_no_backend(bank, pair, monkeypatch, place, route):

@@ -21,6 +21,8 @@ from tests.servers.copying import become_standby, dumped, make_read_only, on, pr
 from tests.servers.postgresql import PostgreSQL
 from tests.servers.proxy import Proxy
 
+pytestmark = pytest.mark.ci
+
 
 @pytest.fixture
 def apart(bank):
@@ -51,7 +53,7 @@ def require_no_decision(copy, id, match):
         outcome(copy, id)
 
 
-@pytest.mark.ci
+@pytest.mark.regression
 def test_a_dump_stays_a_copy_after_a_switchover(apart, servers, unlock):  # noqa: F811
     first, bank = apart
     copy = replace(bank, decisions=dumped(bank.decisions, servers["west"]))
@@ -66,7 +68,7 @@ def test_a_dump_stays_a_copy_after_a_switchover(apart, servers, unlock):  # noqa
         assert (sweep(bank), bank.moved(), outcome(bank, id)) == (0, (2, 2), Outcome.COMMITTED)
 
 
-@pytest.mark.ci
+@pytest.mark.regression
 def test_a_dump_on_the_same_server_sweeps_no_original_after_a_switchover(own):  # noqa: F811
     """Both have come to another server, but the dump was no partner of the others before."""
     first, bank = own
@@ -83,7 +85,7 @@ def test_a_dump_on_the_same_server_sweeps_no_original_after_a_switchover(own):  
         assert (sweep(bank), bank.moved(), outcome(bank, id)) == (0, (2, 2), Outcome.COMMITTED)
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_dump_at_a_former_address_does_not_displace_a_restarted_original(own, unlock):  # noqa: F811
     """Production was once reached through a port that now leads to staging."""
     server, bank = own
@@ -97,7 +99,7 @@ def test_a_dump_at_a_former_address_does_not_displace_a_restarted_original(own, 
         transfer(bank)
 
 
-@pytest.mark.ci
+@pytest.mark.regression
 @pytest.mark.parametrize("has_login", [True, False], ids=["copied", "doubted"])
 def test_a_recovered_clone_does_not_succeed_a_stopped_original(apart, unlock, has_login):  # noqa: F811
     first, bank = apart
@@ -118,7 +120,7 @@ def test_a_recovered_clone_does_not_succeed_a_stopped_original(apart, unlock, ha
         assert (confirm(copy, "--accept-unclear"), sweep(copy)) == (0, 0)
 
 
-@pytest.mark.ci
+@pytest.mark.regression
 def test_an_old_primary_decides_nothing(apart):
     first, bank = apart
     with promoted(first, **PREPARING) as second:
@@ -147,7 +149,7 @@ def test_a_standby_with_a_later_timeline_gives_an_old_primary_away(apart):
         transfer(both)
 
 
-@pytest.mark.ci
+@pytest.mark.regression
 def test_a_running_sweeper_leaves_decisions_that_have_moved(bank, servers):
     bank = replace(bank, decisions=servers["east"].database())
     transfer(bank)
@@ -178,7 +180,7 @@ def test_a_sweeper_in_doubt_asks_again(apart):
         assert bank.moved() == (2, 2)
 
 
-@pytest.mark.ci
+@pytest.mark.regression
 def test_one_mismatch_stops_the_sweep_of_all_databases(bank, servers):
     transfer(bank)
     copy = dumped(bank.west, servers["west"])
@@ -188,7 +190,7 @@ def test_one_mismatch_stops_the_sweep_of_all_databases(bank, servers):
     assert len(bank.prepared()) == 1
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_confirm_asks_about_dumped_decisions_whose_original_cannot_be_checked(apart, servers):
     _, bank = apart
     copy = replace(bank, decisions=dumped(bank.decisions, servers["west"]))
@@ -197,7 +199,7 @@ def test_confirm_asks_about_dumped_decisions_whose_original_cannot_be_checked(ap
     assert (confirm(copy, "--accept-unclear"), sweep(copy)) == (0, 0)
 
 
-@pytest.mark.ci
+@pytest.mark.regression
 def test_confirm_asks_before_it_goes_back_to_a_replaced_database(bank, servers, capsys):
     old = replace(bank, west=dumped(bank.west, servers["west"]))
     transfer(old)
@@ -215,7 +217,7 @@ def test_confirm_asks_before_it_goes_back_to_a_replaced_database(bank, servers, 
     transfer(old)
 
 
-@pytest.mark.ci
+@pytest.mark.regression
 def test_no_block_fails_on_a_connection_that_its_server_has_closed(bank, monkeypatch):
     monkeypatch.setattr(pool, "_TRUSTED_SECONDS", 1e9)
     with bank.databases() as databases:

@@ -34,6 +34,7 @@ def test_young_branches_are_spared_and_keep_their_decision(bank, databases):
     assert (bank.moved(), databases.in_doubt()) == ((1, 1), [])
 
 
+@pytest.mark.regression
 def test_a_process_that_runs_transactions_also_sweeps(bank, databases):
     abandon(bank, databases, 3)
     with Databases(
@@ -169,6 +170,7 @@ def test_the_horizon_waits_for_a_proposal_that_has_read_it(bank, real):
 # --- the commands ---
 
 
+@pytest.mark.slow
 def test_the_commands_list_and_sweep(bank, databases, servers, capsys):
     id = abandon(bank, databases, 3)
     assert command.main(["sweep", *bank.arguments(), "--grace", "3600"]) == 0
@@ -197,6 +199,7 @@ def test_the_commands_list_and_sweep(bank, databases, servers, capsys):
     assert capsys.readouterr().out == "nothing is in doubt\n"
 
 
+@pytest.mark.slow
 def test_a_sweep_prints_what_it_has_finished_as_json(bank, databases):
     id = abandon(bank, databases, 3)
     result = run("commit", "sweep", *bank.arguments(), "--grace", "0", "--json")

@@ -24,6 +24,7 @@ def recorded(bank):
     return {name for (name,) in sql(bank.decisions, "SELECT name FROM prepared_commit__sites")}
 
 
+@pytest.mark.slow(only=["sweep"])
 @pytest.mark.parametrize("verb", ["in-doubt", "sweep"])
 def test_wrong_names_are_reported_and_not_recorded(bank, databases, call, verb):
     abandon(bank, databases, 4)
@@ -55,6 +56,7 @@ def test_a_name_that_an_earlier_version_has_recorded_hides_nothing(bank, databas
     assert "nothing is in doubt" in call("in-doubt", east=bank.east, west=bank.west)[1]
 
 
+@pytest.mark.slow
 def test_a_second_name_can_be_deliberate(bank, databases):
     abandon(bank, databases, 4)
     urls = {"other": bank.west, "west": bank.west}
@@ -69,6 +71,7 @@ def test_a_second_name_can_be_deliberate(bank, databases):
     assert bank.moved() == (2, 2)
 
 
+@pytest.mark.slow
 def test_a_sweeper_from_before_the_first_block_notices_its_wrong_url(bank, databases):
     urls = {"east": bank.east, "west": bank.decisions}
     with Databases(urls, decisions=bank.decisions, retention=0, sweep=False) as early:

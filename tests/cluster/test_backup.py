@@ -15,6 +15,8 @@ from accordant_runtime.host.creation import create_data
 from tests.host.modules import GENERATED
 from tests.kv.clients import connect_async
 
+pytestmark = pytest.mark.ci
+
 RAFT = GENERATED / "raft.py"
 PAXOS = GENERATED / "paxos.py"
 SHARDS = GENERATED / "shard_transfer.py"
@@ -35,7 +37,8 @@ async def ended(cluster: Cluster, node: str) -> str:
     return account
 
 
-@pytest.mark.default_cases("shard_transfer")
+@pytest.mark.regression(only=["shard_transfer"])
+@pytest.mark.slow(only=["paxos"])
 @pytest.mark.parametrize("module", [PAXOS, SHARDS], ids=lambda path: path.stem)
 def test_a_node_whose_disk_was_lost_is_refused(tmp_path: Path, module: Path) -> None:
     async def run() -> None:
@@ -59,7 +62,7 @@ def test_a_node_whose_disk_was_lost_is_refused(tmp_path: Path, module: Path) -> 
     asyncio.run(run())
 
 
-@pytest.mark.ci
+@pytest.mark.regression
 def test_writes_are_not_lost_to_an_empty_disk(tmp_path: Path) -> None:
     """Two nodes have some writes, and of these one is gone, and one comes with an empty disk."""
 
@@ -123,7 +126,7 @@ async def restored(tmp_path: Path, rounds: int) -> None:
             await client.aclose()
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_backup_of_a_cluster_that_runs_is_restored(tmp_path: Path) -> None:
     asyncio.run(restored(tmp_path, 2))
 
@@ -133,6 +136,7 @@ def test_a_backup_is_restored_a_hundred_times(tmp_path: Path) -> None:
     asyncio.run(restored(tmp_path, 100))
 
 
+@pytest.mark.regression
 def test_what_paxos_has_chosen_stays_chosen(tmp_path: Path) -> None:
     async def run() -> None:
         sizes = {"Proposer": 2, "Acceptor": 3, "Learner": 1}
@@ -156,6 +160,7 @@ def test_what_paxos_has_chosen_stays_chosen(tmp_path: Path) -> None:
     asyncio.run(run())
 
 
+@pytest.mark.regression
 def test_a_copy_given_to_one_node_alone_is_refused(tmp_path: Path) -> None:
     async def run() -> None:
         async with service(tmp_path / "cluster") as cluster:

@@ -14,6 +14,8 @@ from accordant_runtime.cluster import Cluster, ClusterFailure
 
 from tests.host.modules import GENERATED
 
+pytestmark = pytest.mark.ci
+
 SHARDS = GENERATED / "shard_transfer.py"
 HASHES = "tests.cluster.applications:Hashes"
 
@@ -73,6 +75,7 @@ def test_a_process_that_is_forked_has_clusters_of_its_own() -> None:
     subprocess.run([sys.executable, "-c", FORKED, str(SHARDS)], check=True, timeout=60)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("apart", [False, True])
 def test_hashes_differ_between_nodes_that_are_apart(tmp_path: Path, apart: bool) -> None:
     async def run() -> list[list[str]]:

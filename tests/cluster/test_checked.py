@@ -42,6 +42,7 @@ async def add(cluster: Driver) -> None:
     await cluster.until(lambda: cluster.outputs)
 
 
+@pytest.mark.ci
 def test_a_false_property_fails_the_test(accordant: Runner, spec: Path) -> None:
     with pytest.raises(pytest.fail.Exception) as caught:
         accordant(spec.with_suffix(".py"), add, nodes=1)
@@ -51,6 +52,7 @@ def test_a_false_property_fails_the_test(accordant: Runner, spec: Path) -> None:
     assert not caught.value.pytrace
 
 
+@pytest.mark.ci
 def test_unless_it_is_not_to_be_checked(accordant: Runner, spec: Path) -> None:
     accordant(spec.with_suffix(".py"), add, nodes=1, check=False)
 
@@ -66,6 +68,7 @@ def test_a_spec_that_has_changed(accordant: Runner, spec: Path) -> None:
         accordant(spec.with_suffix(".py"), add, nodes=1)
 
 
+@pytest.mark.ci
 def test_code_that_is_not_the_model_s(accordant: Runner, spec: Path) -> None:
     module = spec.with_suffix(".py")
     text = module.read_text()
@@ -75,6 +78,7 @@ def test_code_that_is_not_the_model_s(accordant: Runner, spec: Path) -> None:
         accordant(module, add, nodes=1)
 
 
+@pytest.mark.ci
 def test_the_command_that_says_more(accordant_cluster: Runner, spec: Path) -> None:
     with pytest.raises(pytest.fail.Exception) as caught:
         accordant_cluster(spec.with_suffix(".py"), add, nodes=1)
@@ -99,6 +103,7 @@ def test_a_monitor_says_what_is_violated(spec: Path) -> None:
     )
 
 
+@pytest.mark.slow
 def test_what_a_spec_assumes_is_so_on_the_simulator(accordant_simulator: Runner) -> None:
     """Its failure detector suspects nobody who is up."""
 

@@ -41,6 +41,7 @@ async def put(cluster: Cluster, node: str, number: int) -> bool:
     return await cluster.request(node, module.Put("k", number))
 
 
+@pytest.mark.slow
 def test_faults_and_what_is_left(tmp_path: Path) -> None:
     async def run() -> list[int | None]:
         async with Cluster(SHARDS, 2, data=tmp_path, tls=True) as cluster:
@@ -76,6 +77,7 @@ def test_faults_and_what_is_left(tmp_path: Path) -> None:
     assert [len(trace.incarnations) for trace in recording.traces.values()] == [2, 1]
 
 
+@pytest.mark.ci
 def test_a_directory_can_be_used_again_and_not_for_another_cluster(tmp_path: Path) -> None:
     async def run() -> None:
         async with Cluster(SHARDS, 1, data=tmp_path) as cluster:
@@ -90,6 +92,7 @@ def test_a_directory_can_be_used_again_and_not_for_another_cluster(tmp_path: Pat
     asyncio.run(run())
 
 
+@pytest.mark.slow
 def test_on_a_full_disk_it_is_said_which_and_what_to_do(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -113,6 +116,8 @@ def test_on_a_full_disk_it_is_said_which_and_what_to_do(
     asyncio.run(run())
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_a_second_cluster_leaves_the_files_of_the_first_alone(tmp_path: Path) -> None:
     """A node that is started again finds its peers by them."""
 
@@ -130,6 +135,8 @@ def test_a_second_cluster_leaves_the_files_of_the_first_alone(tmp_path: Path) ->
     asyncio.run(run())
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_a_change_of_parameters_is_refused_and_not_written_down(tmp_path: Path) -> None:
     async def run(q1: int, q2: int) -> None:
         async with Cluster(FLEXIBLE, {**SMALL, "q1": q1, "q2": q2}, data=tmp_path):
@@ -141,6 +148,7 @@ def test_a_change_of_parameters_is_refused_and_not_written_down(tmp_path: Path) 
     assert read_config(tmp_path / "cluster.toml").parameters == {"q1": 1, "q2": 3}
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("room", [0, 6000])
 def test_a_node_whose_disk_fails_stops_and_has_kept_what_it_said(tmp_path: Path, room: int) -> None:
     async def run() -> None:
@@ -161,6 +169,7 @@ def test_a_node_whose_disk_fails_stops_and_has_kept_what_it_said(tmp_path: Path,
     asyncio.run(run())
 
 
+@pytest.mark.ci
 def test_a_node_that_dies_by_itself_is_told_with_what_it_wrote_last() -> None:
     async def run() -> None:
         async with Cluster(SHARDS, 2) as cluster:
@@ -174,6 +183,7 @@ def test_a_node_that_dies_by_itself_is_told_with_what_it_wrote_last() -> None:
     assert '"event": "started"' in str(failure.value)
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("do", ["pause", "resume"])
 def test_a_node_that_has_just_died_is_down_and_its_death_is_told(do: str) -> None:
     async def run() -> None:
@@ -191,6 +201,7 @@ def test_a_node_that_has_just_died_is_down_and_its_death_is_told(do: str) -> Non
         asyncio.run(run())
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("killed", [False, True])
 def test_a_node_that_is_ended_while_it_fails_has_died_by_itself(
     tmp_path: Path, killed: bool
@@ -210,6 +221,7 @@ def test_a_node_that_is_ended_while_it_fails_has_died_by_itself(
         asyncio.run(run())
 
 
+@pytest.mark.slow
 def test_an_application_that_has_stopped_is_told_nothing() -> None:
     async def run() -> None:
         async with Cluster(SHARDS, 1, app="tests.cluster.applications:Closed"):
@@ -218,6 +230,7 @@ def test_an_application_that_has_stopped_is_told_nothing() -> None:
     asyncio.run(run())
 
 
+@pytest.mark.ci
 def test_a_node_that_fails_while_it_stops_has_died_by_itself() -> None:
     async def run() -> None:
         async with Cluster(SHARDS, 1, app="tests.cluster.applications:Leaving"):
@@ -227,6 +240,7 @@ def test_a_node_that_fails_while_it_stops_has_died_by_itself() -> None:
         asyncio.run(run())
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("options", [{"collect_outputs": False}, {"collect_outputs": True}])
 def test_an_application_may_be_false(tmp_path: Path, options: dict[str, Any]) -> None:
     async def run() -> None:
@@ -250,6 +264,7 @@ def test_variables_may_be_long() -> None:
     assert asyncio.run(run()) == 70_000_000
 
 
+@pytest.mark.ci
 def test_an_application_is_made_while_the_loop_runs() -> None:
     async def run() -> None:
         async with Cluster(SHARDS, 1, app="tests.cluster.applications:Looping") as cluster:
@@ -258,6 +273,7 @@ def test_an_application_is_made_while_the_loop_runs() -> None:
     asyncio.run(run())
 
 
+@pytest.mark.ci
 def test_why_an_application_is_not_made_is_told_to_the_end() -> None:
     app = "tests.cluster.applications:sold_out"
     with pytest.raises(ClusterFailure) as failure:
@@ -268,6 +284,7 @@ def test_why_an_application_is_not_made_is_told_to_the_end() -> None:
     assert re.search(r"and no coffee \(.*/applications\.py, line \d+\)$", why)
 
 
+@pytest.mark.slow
 def test_nodes_without_a_connection_are_named_with_the_reason(tmp_path: Path) -> None:
     async def run() -> None:
         async with Cluster(SHARDS, 2, data=tmp_path / "data", tls=True) as cluster:
@@ -288,6 +305,7 @@ def test_nodes_without_a_connection_are_named_with_the_reason(tmp_path: Path) ->
     asyncio.run(run())
 
 
+@pytest.mark.ci
 def test_a_node_that_cannot_start_is_told_and_nothing_is_left(tmp_path: Path) -> None:
     async def run() -> None:
         cluster = Cluster(SHARDS, 2, data=tmp_path, app="nowhere:App")
@@ -298,6 +316,7 @@ def test_a_node_that_cannot_start_is_told_and_nothing_is_left(tmp_path: Path) ->
     asyncio.run(run())
 
 
+@pytest.mark.slow
 def test_a_body_that_fails_leaves_nothing(tmp_path: Path) -> None:
     pids: list[int | None] = []
 
@@ -313,6 +332,7 @@ def test_a_body_that_fails_leaves_nothing(tmp_path: Path) -> None:
     assert not any(map(alive, pids))
 
 
+@pytest.mark.ci
 def test_a_clock_that_is_set_is_the_applications_alone(tmp_path: Path) -> None:
     async def run() -> None:
         app = "tests.cluster.applications:Times"
@@ -333,6 +353,7 @@ def test_a_clock_that_is_set_is_the_applications_alone(tmp_path: Path) -> None:
     ]
 
 
+@pytest.mark.ci
 def test_what_makes_no_sense_is_refused(tmp_path: Path) -> None:
     async def run() -> None:
         async with Cluster(PAXOS, SMALL, data=tmp_path) as cluster:
@@ -363,6 +384,7 @@ def test_a_cluster_that_cannot_be(tmp_path: Path, nodes: Any, text: str) -> None
         asyncio.run(Cluster(PAXOS, nodes, data=tmp_path).start())
 
 
+@pytest.mark.slow
 def test_another_cluster_does_not_take_the_port_of_a_node_that_is_down(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

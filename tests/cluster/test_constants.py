@@ -25,6 +25,7 @@ def path() -> Path:
     return module_path(SPEC)
 
 
+@pytest.mark.ci
 def test_values_of_the_module_and_of_the_cluster_file(accordant: Runner, path: Path) -> None:
     module: Any = load(path)
     plain = {"label": ("🍵", "\x7f"), "limit": module.Term(1, "n1"), "mode": module.Mode.FAST}
@@ -43,6 +44,7 @@ def test_values_of_the_module_and_of_the_cluster_file(accordant: Runner, path: P
     accordant(path, body, constants={"n1": plain, "n2": plain | own, "n3": ENCODED})
 
 
+@pytest.mark.ci
 def test_maps(accordant: Runner) -> None:
     async def body(cluster: Driver) -> None:
         module: Any = cluster.module
@@ -85,7 +87,7 @@ def test_what_is_no_constant(
     assert problem in str(caught.value)
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_they_stay_what_the_directory_has(tmp_path: Path) -> None:
     async def run(**options: Any) -> list[object]:
         async with Cluster(MULTI_PAXOS, 1, data=tmp_path, trace=False, **options) as cluster:

@@ -15,6 +15,8 @@ from accordant_runtime.host.application import RequestError
 from tests.compiling import ROOT
 from tests.runtime.building import module_path
 
+pytestmark = pytest.mark.ci
+
 MIRROR = ROOT / "tests/cluster/mirror.accord"
 DATA = ROOT / "tests/emit/specs/data.accord"
 JOURNAL = ROOT / "tests/runtime/journal.accord"
@@ -31,6 +33,7 @@ def beside_its_spec(spec: Path, folder: Path) -> Path:
     return Path(shutil.copy(module_path(spec), folder))
 
 
+@pytest.mark.slow
 def test_a_view_change_keeps_what_was_executed(accordant: Runner) -> None:
     async def body(cluster: Driver) -> None:
         module: Any = cluster.module
@@ -60,6 +63,7 @@ def test_a_view_change_keeps_what_was_executed(accordant: Runner) -> None:
     accordant(ROOT / "generated/viewstamped_replication.py", body, nodes=3)
 
 
+@pytest.mark.slow
 def test_a_follower_catches_up_after_both_are_killed(accordant: Runner, tmp_path: Path) -> None:
     async def body(cluster: Driver) -> None:
         module: Any = cluster.module
@@ -84,6 +88,7 @@ def test_a_follower_catches_up_after_both_are_killed(accordant: Runner, tmp_path
     accordant(beside_its_spec(MIRROR, tmp_path), body, nodes={"Primary": 1, "Follower": 1})
 
 
+@pytest.mark.slow(only=["cluster"])
 def test_nested_values_are_sent_and_survive_a_kill(accordant: Runner, tmp_path: Path) -> None:
     async def body(cluster: Driver) -> None:
         m: Any = cluster.module
@@ -166,7 +171,7 @@ def test_requests_from_the_command_line(tmp_path: Path) -> None:
     asyncio.run(body())
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_long_list_survives_a_kill_and_oversized_values_stop_nothing(tmp_path: Path) -> None:
     async def body() -> None:
         async with Cluster(module_path(JOURNAL), 2, data=tmp_path, trace=False) as cluster:

@@ -17,6 +17,8 @@ import pytest
 from tests.kv.clients import connect
 from tests.manual import Background, Shell, block, blocks, session, shell_in, with_free_ports
 
+pytestmark = pytest.mark.slow
+
 CLUSTER = "docs/operators/deploy.md#a-cluster"
 MEMBERS = "docs/operators/members-and-disks.md"
 RESTORE = "docs/operators/restore.md#backing-up-a-cluster"
@@ -55,7 +57,6 @@ def client_ports(shell: Shell) -> list[int]:
     return [int(node["clients"].rpartition(":")[2]) for node in config["nodes"].values()]
 
 
-@pytest.mark.slow
 def test_the_cluster_file_starts_with_tls_and_decides(shell: Shell) -> None:
     init, plain, certificates = blocks(CLUSTER, "sh")
     members, tls, _services = blocks(CLUSTER, "toml")
@@ -78,7 +79,6 @@ def test_the_cluster_file_starts_with_tls_and_decides(shell: Shell) -> None:
         running.stop()
 
 
-@pytest.mark.ci
 def test_the_store_survives_a_restore_and_a_lost_disk(shell: Shell) -> None:
     replace = block(MEMBERS, "sh", "cluster replace")
     backup = block(RESTORE, "sh", "backup monday")
@@ -104,7 +104,6 @@ def test_the_store_survives_a_restore_and_a_lost_disk(shell: Shell) -> None:
     cluster.stop()
 
 
-@pytest.mark.ci
 def test_a_lost_disk_is_rebuilt_from_copies(shell: Shell) -> None:
     """The numbered procedure for nodes on several machines."""
     up = block(KV, "sh", "cluster up")
@@ -127,7 +126,6 @@ def test_a_lost_disk_is_rebuilt_from_copies(shell: Shell) -> None:
     cluster.stop()
 
 
-@pytest.mark.ci
 def test_the_store_is_backed_up_under_load_lost_and_restored(tmp_path: Path) -> None:
     """With TLS, and a directory for each host. Then two disks are lost, and the third recovers."""
     text = with_free_ports(re.sub(r"10\.0\.0\.\d", "127.0.0.1", block(MEMBERS, "toml", "nodes.s1")))
@@ -231,7 +229,6 @@ def test_the_store_is_backed_up_under_load_lost_and_restored(tmp_path: Path) -> 
             assert (reader.get("later"), reader.dbsize()) == (b"1", count + 2)
 
 
-@pytest.mark.slow
 def test_a_local_cluster_is_controlled_and_its_traces_are_valid(shell: Shell) -> None:
     cluster = shell.start(block(LOCAL, "sh", "up paxos"), UP)
     *commands, down = block(LOCAL, "sh", "cluster request").splitlines()
@@ -242,7 +239,6 @@ def test_a_local_cluster_is_controlled_and_its_traces_are_valid(shell: Shell) ->
     shell.run(block(LOCAL, "sh", "check-trace"))
 
 
-@pytest.mark.slow
 def test_constants_come_from_a_file(shell: Shell) -> None:
     shell.write("constants.toml", block(LOCAL, "toml", "noop"))
     shell.start(block(LOCAL, "sh", "--constants"), UP).stop()
@@ -251,7 +247,6 @@ def test_constants_come_from_a_file(shell: Shell) -> None:
     assert noops == ["nothing", "nothing at all"]
 
 
-@pytest.mark.slow
 def test_torture(shell: Shell) -> None:
     command = block(LOCAL, "sh", "torture").strip()
     printed = shell.run(f"{command} --seconds 1 --data run --json")

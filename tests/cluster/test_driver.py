@@ -18,6 +18,7 @@ FORMS = ROOT / "tests" / "emit" / "specs" / "forms.accord"
 SMALL = {"Proposer": 2, "Acceptor": 3, "Learner": 1}
 
 
+@pytest.mark.slow
 def test_paxos_decides_once(accordant: Runner) -> None:
     async def body(cluster: Driver) -> None:
         module: Any = cluster.module
@@ -32,7 +33,7 @@ def test_paxos_decides_once(accordant: Runner) -> None:
     accordant(PAXOS, body, nodes=SMALL)
 
 
-@pytest.mark.default_cases("simulator-causal_broadcast", "simulator-vector_clocks")
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["causal_broadcast", "vector_clocks"])
 def test_an_answer_waits_for_its_question(accordant: Runner, name: str) -> None:
     async def body(cluster: Driver) -> None:
@@ -57,6 +58,7 @@ def test_an_answer_waits_for_its_question(accordant: Runner, name: str) -> None:
     accordant(GENERATED / f"{name}.py", body, nodes=3)
 
 
+@pytest.mark.ci
 def test_what_was_promised_survives(accordant: Runner) -> None:
     async def body(cluster: Driver) -> None:
         module: Any = cluster.module
@@ -76,6 +78,8 @@ def test_what_was_promised_survives(accordant: Runner) -> None:
     accordant(PAXOS, body, nodes={**SMALL, "Acceptor": 2})
 
 
+@pytest.mark.ci
+@pytest.mark.slow(only=["cluster"])
 def test_a_partition_keeps_a_minority_from_deciding(accordant: Runner) -> None:
     async def body(cluster: Driver) -> None:
         module: Any = cluster.module
@@ -89,6 +93,7 @@ def test_a_partition_keeps_a_minority_from_deciding(accordant: Runner) -> None:
     accordant(PAXOS, body, nodes=SMALL)
 
 
+@pytest.mark.ci
 def test_a_group_is_a_list(accordant: Runner) -> None:
     async def body(cluster: Driver) -> None:
         with pytest.raises(ClusterFailure, match=r"a group is a list of nodes: \['p1'\], not 'p1'"):
@@ -102,7 +107,7 @@ def finished(cluster: Driver) -> list[Any]:
     return [told.output for told in cluster.outputs if isinstance(told.output, module.Finished)]
 
 
-@pytest.mark.default_cases("cluster-True", "simulator-False")
+@pytest.mark.slow(but=["simulator-False"])
 @pytest.mark.parametrize("answer", [True, False])
 def test_the_application_answers(accordant: Runner, answer: bool) -> None:
     async def body(cluster: Driver) -> None:
@@ -117,6 +122,7 @@ def test_the_application_answers(accordant: Runner, answer: bool) -> None:
     accordant(COMMIT, body, answers={"can_commit": True})
 
 
+@pytest.mark.ci
 def test_an_answer_is_a_value_or_its_encoding(accordant: Runner) -> None:
     async def body(cluster: Driver) -> None:
         module: Any = cluster.module
@@ -134,6 +140,7 @@ def test_an_answer_is_a_value_or_its_encoding(accordant: Runner) -> None:
     accordant(module_path(FORMS), body, nodes=1, answers={"mood": "Tense", "sure": True})
 
 
+@pytest.mark.ci
 def test_an_answer_to_no_question_is_refused(accordant: Runner) -> None:
     async def body(cluster: Driver) -> None:
         raise AssertionError("it has started")
@@ -168,6 +175,8 @@ def test_the_simulator_says_what_does_not_come() -> None:
     asyncio.run(body())
 
 
+@pytest.mark.ci
+@pytest.mark.slow(only=["cluster"])
 def test_a_node_that_is_not_there(accordant: Runner) -> None:
     async def body(cluster: Driver) -> None:
         with pytest.raises(ClusterFailure, match="no node is called `p9`; there are: p1, p2, a1"):
@@ -176,6 +185,7 @@ def test_a_node_that_is_not_there(accordant: Runner) -> None:
     accordant(PAXOS, body, nodes=SMALL)
 
 
+@pytest.mark.slow
 def test_what_is_no_request(accordant: Runner) -> None:
     async def body(cluster: Driver) -> None:
         module: Any = cluster.module
@@ -192,6 +202,8 @@ def test_what_is_no_request(accordant: Runner) -> None:
     accordant(GENERATED / "shard_transfer.py", body, nodes=2)
 
 
+@pytest.mark.ci
+@pytest.mark.slow(only=["cluster"])
 def test_who_never_takes_a_request(accordant: Runner) -> None:
     async def body(cluster: Driver) -> None:
         module: Any = cluster.module
@@ -205,6 +217,7 @@ def test_who_never_takes_a_request(accordant: Runner) -> None:
     accordant(PAXOS, body, nodes=SMALL)
 
 
+@pytest.mark.ci
 def test_a_failing_body_fails_the_test(accordant: Runner) -> None:
     async def body(cluster: Driver) -> None:
         raise AssertionError("on purpose")

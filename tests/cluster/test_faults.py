@@ -35,7 +35,7 @@ def test_every_fault_is_undone(tmp_path: Path) -> None:
     asyncio.run(run())
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_node_that_dies_by_itself_is_a_finding(tmp_path: Path) -> None:
     from accordant.testing.torture import TortureOptions, torture
 

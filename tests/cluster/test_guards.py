@@ -44,6 +44,7 @@ def test_a_full_disk_stops_writes_and_nothing_else(tmp_path: Path) -> None:
     asyncio.run(run())
 
 
+@pytest.mark.ci
 @pytest.mark.skipif(not Path("/proc/self/statm").exists(), reason="asks Linux")
 def test_who_gives_no_password_takes_no_memory(tmp_path: Path) -> None:
     def memory(process: int | None) -> int:

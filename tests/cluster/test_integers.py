@@ -11,6 +11,8 @@ from tests.compiling import ROOT
 from tests.host.modules import GENERATED
 from tests.runtime.building import module_path
 
+pytestmark = pytest.mark.ci
+
 INTEGERS = ROOT / "tests" / "runtime" / "integers.accord"
 CONSTANTS = {"Node": {"floor": -(2**70), "fees": {2**65: 1}}}
 
@@ -40,6 +42,7 @@ def test_large_integers_are_sent_and_survive_a_crash(accordant: Runner) -> None:
     accordant(module_path(INTEGERS), body, nodes={"Node": 2, "limit": 1}, constants=CONSTANTS)
 
 
+@pytest.mark.slow(only=["cluster"])
 def test_a_node_outgrows_decimal_conversion_and_goes_on(accordant: Runner) -> None:
     async def body(cluster: Driver) -> None:
         module: Any = cluster.module
@@ -54,6 +57,7 @@ def test_a_node_outgrows_decimal_conversion_and_goes_on(accordant: Runner) -> No
     accordant(module_path(INTEGERS), body, nodes={"Node": 2, "limit": 1}, constants=CONSTANTS)
 
 
+@pytest.mark.slow
 def test_money_arrives_once_despite_a_partition_and_a_crash(accordant: Runner) -> None:
     async def body(cluster: Driver) -> None:
         module: Any = cluster.module
@@ -74,6 +78,7 @@ def test_money_arrives_once_despite_a_partition_and_a_crash(accordant: Runner) -
     accordant(GENERATED / "money_transfer.py", body, nodes=2)
 
 
+@pytest.mark.slow
 def test_counters_converge_while_an_origin_is_down(accordant: Runner) -> None:
     async def body(cluster: Driver) -> None:
         module: Any = cluster.module

@@ -17,6 +17,8 @@ from tests.command.running import run
 from tests.compiling import ROOT
 from tests.runtime.building import compiled, model_of, module_path
 
+pytestmark = pytest.mark.ci
+
 STREAMS = ROOT / "tests/host/streams.accord"
 TIMED = ROOT / "tests/host/timed.accord"
 TICKETS = ROOT / "tests/cluster/tickets.accord"
@@ -30,6 +32,7 @@ def built(spec: Path, directory: Path) -> Path:
     return path
 
 
+@pytest.mark.slow
 def test_messages_outlast_partitions_and_kills(accordant: Runner, tmp_path: Path) -> None:
     async def body(cluster: Any) -> None:
         await cluster.partition([["n1"]])
@@ -59,7 +62,7 @@ def test_clocks_and_shared_constants(accordant: Runner, tmp_path: Path) -> None:
     accordant(built(TIMED, tmp_path), body, nodes=2, shared=shared)
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_backup_holds_the_messages_in_flight(tmp_path: Path) -> None:
     async def main() -> None:
         async with Cluster(module_path(STREAMS), 2, data=tmp_path / "cluster") as cluster:
@@ -86,7 +89,7 @@ def test_a_backup_holds_the_messages_in_flight(tmp_path: Path) -> None:
     asyncio.run(main())
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_fifo_protocol_conforms_under_torture(tmp_path: Path) -> None:
     faults = "kill,kill all,partition,messages"
     options = ("--seconds", "4", "--rate", "50", "--faults", faults, "--data", tmp_path / "run")
@@ -97,7 +100,7 @@ def test_a_fifo_protocol_conforms_under_torture(tmp_path: Path) -> None:
     assert data["steps"] > data["operations"] - data["unanswered"] > 0
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.parametrize("fifo", [True, False])
 def test_torture_tells_fifo_links_from_default_ones(tmp_path: Path, fifo: bool) -> None:
     path = module_path(TICKETS, () if fifo else [('("fifo", False)', '("any", False)')])

@@ -12,6 +12,8 @@ from accordant_runtime.cluster.errors import ClusterFailure
 from accordant_runtime.cluster.replacement import replace
 from accordant_runtime.load import locate
 
+pytestmark = pytest.mark.ci
+
 
 async def states(cluster: Cluster) -> dict[str, str]:
     return {m.id: m.state.replace("leader", "voter") for m in await cluster.membership()}
@@ -21,7 +23,7 @@ async def leader(cluster: Cluster) -> str:
     return next(m.id for m in await cluster.membership() if m.state == "leader")
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_all_founders_are_retired_under_load_and_a_lost_disk_is_then_rebuilt(
     tmp_path: Path,
 ) -> None:
@@ -64,7 +66,6 @@ def test_all_founders_are_retired_under_load_and_a_lost_disk_is_then_rebuilt(
     asyncio.run(run())
 
 
-@pytest.mark.ci
 def test_a_change_that_would_lose_the_majority_is_not_made() -> None:
     async def run() -> None:
         async with Cluster("raft", trace=False) as cluster:

@@ -13,6 +13,8 @@ from tests.runtime.building import module_path
 SPEC = Path(__file__).parent / "outbox.accord"
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_what_is_handled_is_told(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     ledger = tmp_path / "ledger"
     ledger.touch()

@@ -101,6 +101,7 @@ def test_simultaneous_restarts_share_one_new_process(rig):
     rig.run(body)
 
 
+@pytest.mark.slow
 def test_a_restart_replaces_a_process_that_is_being_forked(rig):
     async def body(cluster, process):
         async with rig.forking(cluster.restart(NODE)) as first:
@@ -129,6 +130,7 @@ def test_a_process_that_is_being_forked_is_ended(rig, end, cancelled):
     rig.run(body)
 
 
+@pytest.mark.slow
 def test_a_shutdown_does_not_wait_for_the_next_process(rig):
     async def body(cluster, process):
         await asyncio.gather(cluster.restart(NODE), cluster.shut_down(NODE))
@@ -179,6 +181,7 @@ def test_an_order_waits_for_the_fork(rig):
     rig.run(body)
 
 
+@pytest.mark.slow
 def test_a_kill_during_a_change_of_disks_leaves_the_data_in_place(rig):
     async def body(cluster, process):
         async with rig.forking(cluster.replace_disk(NODE)) as change:

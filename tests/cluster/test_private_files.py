@@ -37,6 +37,7 @@ def readers(root):
     }
 
 
+@pytest.mark.regression
 @pytest.mark.ci
 def test_the_data_traces_and_backup_of_a_cluster_are_private(tmp_path):
     (data := tmp_path / "cluster").mkdir()

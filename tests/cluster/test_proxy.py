@@ -4,6 +4,7 @@ import asyncio
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager, suppress
 
+import pytest
 from accordant_runtime.cluster.faults.proxy import Link
 from accordant_runtime.host.config import Address
 
@@ -62,6 +63,7 @@ def test_bytes_go_both_ways() -> None:
     asyncio.run(run())
 
 
+@pytest.mark.ci
 def test_what_is_held_in_one_direction_comes_late_and_the_other_goes_on() -> None:
     async def run() -> None:
         async with linked() as (link, reader, writer, far_reader, far_writer):

@@ -22,6 +22,8 @@ from accordant_runtime.wire.calls import AccessDenied
 
 from tests.host.test_members import Site, run, until
 
+pytestmark = pytest.mark.ci
+
 ALL = "r1 r2 r3"
 RAFT = load("raft")
 QUIET = node_logger("test", "critical")
@@ -47,7 +49,7 @@ async def commit(host: Any, command: str) -> None:
     await until(lambda: command in commands(host) and host.code.committed == host.code.last)
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_an_object_is_backed_up_under_load_and_restored_under_other_names(tmp_path: Path) -> None:
     tuning = replicated.Tuning(log_bytes=20_000, part_bytes=10_000)
 
@@ -111,6 +113,7 @@ def test_a_backup_has_only_committed_entries_and_a_disk_has_all(tmp_path: Path) 
     run(tmp_path, RAFT, test)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("founders", [ALL, "r1"])
 def test_the_old_members_are_shut_out(tmp_path: Path, founders: str) -> None:
     async def test(site: Site) -> None:
@@ -140,7 +143,6 @@ def test_the_old_members_are_shut_out(tmp_path: Path, founders: str) -> None:
     run(tmp_path, RAFT, test)
 
 
-@pytest.mark.ci
 def test_no_backup_is_made_without_permission_space_or_leader_or_of_damaged_data(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -19,6 +19,8 @@ from tests.cluster.test_backup import PAXOS, RAFT, ended, service
 from tests.kv.clients import connect_async
 from tests.thorough import examples
 
+pytestmark = pytest.mark.ci
+
 
 async def write(cluster: Cluster, node: str, keys: Iterable[int]) -> None:
     """Write keys by a node's clients' port, each of which is acknowledged."""
@@ -39,7 +41,7 @@ def data(cluster: Cluster, node: str) -> Path:
     return cluster.layout.node(node) / "data"
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_what_was_acknowledged_is_there_again(tmp_path: Path) -> None:
     """Of the writes, only the lost node and one of the others had the second ten."""
 
@@ -84,7 +86,7 @@ async def write_until(cluster: Cluster, ending: asyncio.Event, done: list[int]) 
             return
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_disks_are_lost_again_and_again(tmp_path: Path) -> None:
     """Each time all nodes are killed under load, and the lost one has to count at once."""
 
@@ -117,7 +119,6 @@ def test_disks_are_lost_again_and_again(tmp_path: Path) -> None:
     asyncio.run(run())
 
 
-@pytest.mark.ci
 def test_what_cannot_be_replaced_is_refused(tmp_path: Path) -> None:
     async def run() -> None:
         async with service(tmp_path) as cluster:

@@ -10,6 +10,7 @@ from accordant_runtime.cluster import Cluster, ClusterFailure
 from tests.host.modules import GENERATED
 
 
+@pytest.mark.slow
 def test_all_go_on_after_a_planned_stop_and_a_view_service_after_a_crash(tmp_path: Path) -> None:
     """What was stored in primary and backup, neither of which has it on disk, is there."""
     module = GENERATED / "primary_backup.py"
@@ -51,6 +52,7 @@ def test_all_go_on_after_a_planned_stop_and_a_view_service_after_a_crash(tmp_pat
     assert [state["value"] for state in states] == ["coffee", "coffee"]
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("name", ["three_phase_commit", "chain_replication"])
 def test_a_node_that_others_may_have_given_up_does_not_come_back(tmp_path: Path, name: str) -> None:
     async def run() -> None:

@@ -39,6 +39,8 @@ async def restore_everywhere(site: Site, backup: bool) -> None:
         create(RAFT, id, config, data, site.directory / "backup" if backup else old, logger=QUIET)
 
 
+@pytest.mark.regression(only=["True"])
+@pytest.mark.slow(but=["True"])
 @pytest.mark.parametrize("backup", [True, False])
 def test_both_stop_until_one_is_chosen(tmp_path: Path, backup: bool) -> None:
     async def test(site: Site) -> None:

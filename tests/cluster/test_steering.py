@@ -8,6 +8,8 @@ import pytest
 from accordant.command.main import main
 from accordant_runtime import ClusterFailure, NodeDown
 
+pytestmark = pytest.mark.ci
+
 SPEC = """protocol Steered
 opaque Token
 enum Outcome: Paid, Refused, Never
@@ -135,6 +137,7 @@ async def misname_operations(cluster):
         await cluster.drop_answer("f9", "Bank.add")
 
 
+@pytest.mark.slow(only=["cluster"])
 def test_the_chosen_run_happens_and_conforms_to_the_model(accordant, module):
     async def body(cluster):
         await choose_faults(cluster)

@@ -43,7 +43,7 @@ def tortured(module: Path, directory: Path, options: TortureOptions) -> Result:
     return result
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_nothing_is_lost_and_every_step_is_the_models(tmp_path: Path) -> None:
     result = tortured(broken.RAFT, tmp_path, replace(SHORT, seconds=15))
     assert result.outcome == "right", result
@@ -81,21 +81,21 @@ def caught(module: Path, directory: Path, options: TortureOptions) -> Result:
     pytest.fail(f"the bug was not found: {result}")
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_vote_that_is_not_durable(tmp_path: Path) -> None:
     result = caught(broken.vote_not_durable(tmp_path), tmp_path, SHORT)
     assert isinstance(result.trace, Deviates)
     assert "RequestVote" in repr(result.trace.place) or "voted" in result.trace.detail
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_reply_before_the_disk(tmp_path: Path) -> None:
     options = replace(SHORT, store="tests.cluster.broken:LateStore")
     options = replace(options, faults=("kill", "kill all", "partition"))
     assert isinstance(caught(broken.RAFT, tmp_path, options).trace, Deviates)
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_stale_read(tmp_path: Path) -> None:
     # It shows when a key is read at a node that is cut off, or within milliseconds of its write.
     options = replace(SHORT, application="tests.cluster.broken:stale", trace=False)
@@ -106,7 +106,7 @@ def test_a_stale_read(tmp_path: Path) -> None:
     assert result.picture.read_text("utf-8").startswith("<svg")
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_log_truncated_without_conflict(tmp_path: Path) -> None:
     # It shows when an earlier entry comes after a later one, which a connection alone never does.
     options = replace(SHORT, interval=0.3, faults=("messages",))
@@ -115,7 +115,7 @@ def test_a_log_truncated_without_conflict(tmp_path: Path) -> None:
     assert isinstance(caught(module, tmp_path, options).trace, Deviates)
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_state_that_nobody_takes(tmp_path: Path) -> None:
     options = replace(SHORT, application="tests.cluster.broken:deaf", faults=("kill all",))
     result = caught(broken.RAFT, tmp_path, replace(options, trace=False))

@@ -55,6 +55,7 @@ def has_entries(text):
     return all(entry in " ".join(text.split()) for entry in ENTRIES)
 
 
+@pytest.mark.ci
 def test_every_report_of_verify_has_the_list():
     result = accordant.verify(written(KEEP), jobs=1)
     assert result.ok
@@ -71,6 +72,7 @@ def test_the_verdict_says_which_numbers_of_nodes_are_covered():
     assert result.data["restricted_roles"] == {"Node": [2]}
 
 
+@pytest.mark.slow
 def test_every_report_of_explore_has_the_list():
     result = accordant.explore(written(KEEP), size="Node=1,Other=1", jobs=1)
     formats = (str(result), json.dumps(result.data), result.html(), result.junit(), result.sarif())
@@ -84,7 +86,7 @@ def test_an_upgrade_has_the_list():
     assert has_entries(str(result))
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_header_has_the_list():
     accordant.build(written(PING + CLAIM.replace("NAME", "answered")), output="out", jobs=1)
     header = " ".join(Path("out/keep.py").read_text().split('"""')[1].split())
@@ -92,7 +94,7 @@ def test_a_header_has_the_list():
     assert f"`answered` assumes restarts: {RESTARTS}" in header
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_the_proof_checker_derives_the_list_itself():
     spec = written(PING + CLAIM.replace("NAME", "answered"))
     assert accordant.verify(spec, certificate="proof.json", jobs=1).ok
@@ -107,6 +109,7 @@ def test_the_proof_checker_derives_the_list_itself():
         assert RESTARTS in str(result)
 
 
+@pytest.mark.ci
 def test_the_short_report_only_names_what_an_earlier_claim_assumes():
     claims = CLAIM.replace("NAME", "first") + CLAIM.replace("NAME", "second")
     result = accordant.verify(written(PING + claims), jobs=1)

@@ -10,6 +10,7 @@ from accordant.deadline import OutOfTime
 from tests.command.running import ONCE, run
 
 
+@pytest.mark.slow
 def test_a_proved_spec_is_built(work: Path) -> None:
     result = run("build", "once.accord")
     assert (result.code, result.err) == (0, "")
@@ -19,11 +20,13 @@ def test_a_proved_spec_is_built(work: Path) -> None:
     assert "PROVED: Final = True" in text
 
 
+@pytest.mark.slow
 def test_a_spec_that_lacks_invariants_is_proved_with_those_that_are_found(work: Path) -> None:
     assert run("build", "weak.accord").out.startswith("generated/weak.py: written\n")
     assert "PROVED: Final = True" in (work / "generated/weak.py").read_text()
 
 
+@pytest.mark.ci
 def test_an_unproved_spec_is_refused(work: Path) -> None:
     result = run("build", "forgetful.accord")
     assert (result.code, result.out) == (2, "")
@@ -32,6 +35,7 @@ def test_an_unproved_spec_is_refused(work: Path) -> None:
     assert not (work / "generated").exists()
 
 
+@pytest.mark.ci
 def test_a_refusal_says_that_the_time_limit_was_its_cause(work: Path, monkeypatch) -> None:
     def late(*_):
         raise OutOfTime
@@ -53,6 +57,8 @@ possible all_is_well: false
 """
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 @pytest.mark.parametrize("claim", [DARK, STUCK])
 def test_a_spec_with_a_refuted_claim_about_instances_is_refused(work: Path, claim: str) -> None:
     role = re.search(r"^role (\w+)", ONCE, re.MULTILINE)
@@ -73,7 +79,7 @@ def test_unproved_is_said_in_the_module(work: Path) -> None:
     assert "Proved: NO (built with --unproved)" in text
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_one_refusal_keeps_all_modules_back(work: Path) -> None:
     (work / "generated").mkdir()
     (work / "generated/forgetful.py").write_text("old")
@@ -90,6 +96,7 @@ def test_one_refusal_keeps_all_modules_back(work: Path) -> None:
     assert (result.code, "generated/once.py: out of date" in result.out) == (2, True)
 
 
+@pytest.mark.slow
 def test_one_file_that_cannot_be_written_leaves_all_as_they_were(work: Path) -> None:
     (work / "copy.accord").write_text(ONCE)
     (work / "generated/once.py").mkdir(parents=True)
@@ -100,6 +107,7 @@ def test_one_file_that_cannot_be_written_leaves_all_as_they_were(work: Path) -> 
     assert [path.name for path in (work / "generated").iterdir()] == ["once.py"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("output", ["file", "file/below"])
 def test_an_output_that_is_no_directory(work: Path, output: str) -> None:
     (work / "file").write_text("kept")
@@ -120,7 +128,7 @@ def test_two_specs_of_one_module_name(work: Path) -> None:
     assert not (work / "generated").exists()
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_building_twice_and_from_elsewhere_gives_the_same_bytes(
     work: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -136,6 +144,7 @@ def test_building_twice_and_from_elsewhere_gives_the_same_bytes(
     assert (work / "generated/once.py").read_bytes() == first
 
 
+@pytest.mark.slow
 def test_check_compares_and_writes_nothing(work: Path) -> None:
     missing = run("build", "--dry-run", "once.accord")
     assert missing.code == 1
@@ -152,12 +161,14 @@ def test_check_compares_and_writes_nothing(work: Path) -> None:
     )
 
 
+@pytest.mark.ci
 def test_check_tells_a_module_that_was_not_proved_from_one_that_was(work: Path) -> None:
     run("build", "--unproved", "once.accord")
     assert run("build", "--dry-run", "once.accord").code == 1
     assert run("build", "--dry-run", "--unproved", "once.accord").code == 0
 
 
+@pytest.mark.slow
 def test_json_lists_the_modules_and_their_notes(work: Path) -> None:
     result = run("build", "paxos", "pn_counter", "--unproved", "--json")
     paxos, counter = json.loads(result.out)

@@ -66,6 +66,7 @@ def test_a_warm_cache_changes_no_verdict(edit, earlier, options):
     compare_warm_with_cold(*edit, earlier, options)
 
 
+@pytest.mark.regression
 @pytest.mark.ci
 def test_a_warm_cache_hides_neither_a_lost_timer_nor_a_lower_limit():
     without_timer = RETRY.replace("to Server\n        arm retry", "to Server")
@@ -81,6 +82,8 @@ def compare_warm_with_cold(original, edited, earlier, options):
         assert verdicts(edited, "--no-cache", *options) == (code, claims)
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_a_key_has_every_field_but_no_location():
     model = model_of(RETRY)
     assert key_of(model) == key_of(model_of(f"# A comment.\n{RETRY}"))
@@ -111,6 +114,7 @@ def test_proofs_of_another_version_are_only_hints(work):
     assert new.find("d", {"a"}) is None
 
 
+@pytest.mark.slow
 def test_damaged_entries_are_rebuilt(work):
     first = verdicts(RETRY, "--cache=own")
     for entry in Store(work / "own").entries():
@@ -124,6 +128,7 @@ def test_a_library_that_does_not_load_is_compiled_again(monkeypatch):
     assert build.load(["int seven(void){return 7;}"]).seven() == 7
 
 
+@pytest.mark.ci
 def test_the_least_recently_used_entries_go_first(work, monkeypatch):
     monkeypatch.setenv("ACCORDANT_CACHE_MB", "1")
     store = Store(work)
@@ -146,6 +151,7 @@ def test_only_the_newest_checkpoint_may_exceed_the_limit(work, monkeypatch):
     assert {entry.path for entry in store.entries()} == kept
 
 
+@pytest.mark.ci
 def test_clear_deletes_entries_and_nothing_else(work):
     assert run("verify", "--cache=.", "once.accord").code == 0
     own = [work / "ab" / "mine.json", work / "native" / "ab.so"]

@@ -59,6 +59,7 @@ def _calls_without_cause(path: Path) -> list[str]:
     ]
 
 
+@pytest.mark.ci
 def test_every_unknown_in_the_source_gives_a_cause() -> None:
     texts = {path: path.read_text("utf-8") for path in SOURCE.rglob("*.py")}
     paths = [path for path, text in texts.items() if "Unknown(" in text or "Omission(" in text]
@@ -76,6 +77,7 @@ def lamp(tmp_path: Path) -> Path:
     return tmp_path / "lamp.accord"
 
 
+@pytest.mark.ci
 def test_the_wording_of_a_reason_decides_nothing(lamp: Path) -> None:
     model = compile_file(lamp).model
     obligation = Obligation("preserved", "in_order", model.actions[0])
@@ -103,6 +105,7 @@ def test_a_check_at_its_limit_is_known_as_such_in_any_words(cause: Cause) -> Non
     assert not Unknown(MISLEADING, cause=Cause.UNTESTED).is_at_limit
 
 
+@pytest.mark.ci
 def test_the_report_gives_the_cause_of_an_unknown_liveness_claim(lamp: Path) -> None:
     result = accordant.verify(lamp, only=["noticed"], liveness_states=1, jobs=1, cache=False)
     (claim,) = result.data["eventualities"]

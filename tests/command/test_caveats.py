@@ -14,6 +14,8 @@ from accordant_runtime import Rows, Tables, operations, start
 
 from tests.command.running import run
 
+pytestmark = pytest.mark.ci
+
 STOCK = """protocol Stock
 opaque Sku
 request Add(sku: Sku)
@@ -62,6 +64,7 @@ def without_evidence(monkeypatch):
     monkeypatch.setattr(Finder, "__call__", offered)
 
 
+@pytest.mark.regression
 def test_an_unproved_module(capsys):
     assert run("build", "stock.accord", "--unproved").code == 0
     first, health = started(capsys)
@@ -69,7 +72,7 @@ def test_an_unproved_module(capsys):
     assert (health.ok, [*health.caveats]) == (True, first)
 
 
-@pytest.mark.ci
+@pytest.mark.regression
 @pytest.mark.parametrize(
     ("failure", "last", "caveats"),
     [

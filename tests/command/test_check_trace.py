@@ -13,6 +13,8 @@ from tests.report.reading import junit_cases, sarif_results
 from tests.runtime.building import PAXOS, TWO_PHASE_COMMIT, module_of, module_path
 from tests.runtime.tracing import write_traces
 
+pytestmark = pytest.mark.ci
+
 WEAKER = ("ballot > self.promised", "ballot >= self.promised")
 FORGOTTEN = ('persist(Write("promised", (), self.promised)),', "")
 
@@ -25,7 +27,7 @@ def traces(directory: Path, *changes: tuple[str, str]) -> Path:
     return directory
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_run_of_the_model(tmp_path: Path) -> None:
     result = run("check-trace", traces(tmp_path), "--spec", PAXOS)
     assert (result.code, result.err) == (0, "")
@@ -37,6 +39,7 @@ def test_a_run_of_the_model(tmp_path: Path) -> None:
     assert json.loads(result.out)["status"] == "conforms"
 
 
+@pytest.mark.slow
 def test_a_false_guard_is_shown_in_the_spec(tmp_path: Path) -> None:
     result = run("check-trace", traces(tmp_path, WEAKER), "--spec", PAXOS)
     assert result.code == 1
@@ -49,6 +52,7 @@ def test_a_false_guard_is_shown_in_the_spec(tmp_path: Path) -> None:
     assert lines[shown + 2].strip() == "= false: Acceptor.promised(self) < ballot"
 
 
+@pytest.mark.slow
 def test_a_statement_that_did_something_else_is_shown(tmp_path: Path) -> None:
     traces(tmp_path, FORGOTTEN)
     result = run("check-trace", tmp_path, "--spec", PAXOS)
@@ -68,6 +72,7 @@ def test_out_of_time_is_unknown(tmp_path: Path) -> None:
     assert "unknown: out of time after 0 of" in result.out
 
 
+@pytest.mark.regression
 def test_a_life_that_was_not_recorded_is_unknown(tmp_path: Path) -> None:
     path = traces(tmp_path) / "a1.trace"
     text = path.read_text("utf-8").replace('"commits":0', '"commits":7', 1)
@@ -77,6 +82,7 @@ def test_a_life_that_was_not_recorded_is_unknown(tmp_path: Path) -> None:
     assert f"an incarnation of a1 was not recorded, before the one at {path}:1\n" in result.out
 
 
+@pytest.mark.slow
 def test_bad_input(tmp_path: Path) -> None:
     result = run("check-trace", tmp_path, "--spec", PAXOS)
     assert result.code == 2
@@ -106,6 +112,7 @@ def test_reports_for_other_tools_say_where(tmp_path: Path) -> None:
     assert list(junit_cases(cases.read_text("utf-8")).values()) == ["failure"]
 
 
+@pytest.mark.regression
 def test_traces_without_a_step_are_unknown(tmp_path: Path) -> None:
     for path in traces(tmp_path).glob("*.trace"):
         path.write_text(path.read_text().splitlines(keepends=True)[0])
@@ -114,6 +121,7 @@ def test_traces_without_a_step_are_unknown(tmp_path: Path) -> None:
     assert "the traces have no step" in result.out
 
 
+@pytest.mark.regression
 def test_files_that_are_not_read_are_named(tmp_path: Path) -> None:
     other = traces(tmp_path) / "a1.trace.1"
     other.write_text("")

@@ -103,6 +103,7 @@ def test_a_cluster_is_driven_from_elsewhere(tmp_path: Path) -> None:
     assert traces == ["n1.trace", "n2.trace"]
 
 
+@pytest.mark.ci
 def test_a_request_without_an_answer_may_still_be_done(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -238,7 +239,7 @@ def test_a_terminal_shows_the_nodes_while_they_start(tmp_path: Path) -> None:
     assert process.returncode == 2
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_node_that_dies_by_itself_is_exit_code_1(tmp_path: Path) -> None:
     data = tmp_path / "data"
     with up(data, "--nodes", "1") as process:
@@ -335,6 +336,7 @@ def test_torture_tells_what_came_of_it(tmp_path: Path) -> None:
 
 
 @pytest.mark.ci
+@pytest.mark.slow(only=["4"])
 @pytest.mark.parametrize("limit", ["0.001", "4"])
 def test_a_torture_that_the_time_limit_shortens_is_unknown(tmp_path: Path, limit: str) -> None:
     options = ("--seconds", "600", "--timeout", limit, "--faults", "pause", "--data", tmp_path)
@@ -410,7 +412,7 @@ def test_nothing_outlives_it(tmp_path: Path) -> None:
     assert (again.code, "no cluster is up" in again.err) == (2, True)
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_backup_is_made_up_or_down_and_restored_down(tmp_path: Path) -> None:
     directory, backups = tmp_path / "data", tmp_path / "backups"
     data = ("--data", str(directory))

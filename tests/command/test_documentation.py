@@ -108,11 +108,14 @@ def rejected(text: str) -> list[str]:
     return errors
 
 
+@pytest.mark.ci
+@pytest.mark.slow(but=["contents.md", "deploy.md"])
 @pytest.mark.parametrize("page", MANUAL, ids=lambda page: page.name)
 def test_every_command_in_the_manual_parses(page: Path) -> None:
     assert rejected(page.read_text("utf-8")) == []
 
 
+@pytest.mark.ci(only=["    accordant verify\\n-1"])
 @pytest.mark.parametrize(
     ("text", "errors"),
     [
@@ -145,8 +148,8 @@ def arguments_of(line: str) -> list[str]:
     return [str(one) for word in words for one in (Path().glob(word) if "*" in word else [word])]
 
 
-@pytest.mark.slow_cases("*")
-@pytest.mark.default_cases("reference/specs/model-checking.md")
+@pytest.mark.ci
+@pytest.mark.slow(but=["reference/specs/model-checking.md"])
 @pytest.mark.parametrize(
     "page",
     [
@@ -165,6 +168,7 @@ def test_the_shell_examples_run(page: str) -> None:
         assert run(*arguments_of(line)).code == (int(code[1]) if code else 0), line
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     "session", blocks_of("reference/specs/model-checking.md", "console"), ids=lambda s: s.split()[2]
 )

@@ -4,7 +4,11 @@ import json
 import re
 from pathlib import Path
 
+import pytest
+
 from tests.command.running import run
+
+pytestmark = pytest.mark.ci
 
 SPEC = Path(__file__).parent / "specs" / "duplicate.accord"
 
@@ -25,6 +29,7 @@ def test_in_json_and_html():
     assert marks[:4] == ["false", "false", "true", "false"]
 
 
+@pytest.mark.slow
 def test_in_a_simulated_run():
     run("build", "--unproved", SPEC)
     out = run("simulate", "generated/duplicate.py", "--jobs", "1", "--report", "page.html").out

@@ -16,6 +16,7 @@ RETRY = ROOT / "tests/modelcheck/liveness/retry_good.accord"
 ENDING = "the premise holds for p = p1, t = t0 after step 2, and step 4 repeats forever"
 
 
+@pytest.mark.slow
 def test_it_is_told_with_what_repeats() -> None:
     told = run("verify", str(SPEC), "--only", "ended", "--report", "report.html")
     assert told.code == 1
@@ -28,6 +29,7 @@ def test_it_is_told_with_what_repeats() -> None:
     assert execution["title"] == "ended is violated by a fair execution"
 
 
+@pytest.mark.ci
 def test_it_is_there_as_data() -> None:
     (report,) = json.loads(run("verify", str(SPEC), "--only", "ended", "--json").out)
     (result,) = report["eventualities"]
@@ -44,6 +46,7 @@ def test_it_is_there_as_data() -> None:
     assert result["execution"]["text"].endswith(ENDING)
 
 
+@pytest.mark.regression
 @pytest.mark.ci
 def test_skipped_instances_are_in_the_last_line_json_and_junit():
     text = (ROOT / "specs/two_phase_commit.accord").read_text()
@@ -73,6 +76,7 @@ def test_the_last_line_says_where_a_liveness_property_holds(only, verdict):
     assert " is not proved, only model checked (largest complete instance: " in last
 
 
+@pytest.mark.ci
 def test_a_stable_network_is_marked_in_a_lasso_and_listed_as_an_assumption():
     Path("retry.accord").write_text(f"protocol Retry{GROWING}")
     holds = run("verify", "retry.accord", "--size=Round=2", "--junit=j.xml")
@@ -91,6 +95,7 @@ def test_a_stable_network_is_marked_in_a_lasso_and_listed_as_an_assumption():
     check(*part()["executions"])
 
 
+@pytest.mark.ci
 def test_a_livelock_says_what_grows():
     told = run("verify", ROOT / "tests/modelcheck/liveness/livelock.accord", "--save-executions=.")
     assert told.code == 1

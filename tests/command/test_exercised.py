@@ -75,6 +75,7 @@ def claim_of(text, *options):
     return told.code, claim
 
 
+@pytest.mark.regression
 @pytest.mark.parametrize("claim", [EVENTUALLY, POSSIBLE])
 def test_a_claim_is_also_checked_where_a_missing_handler_runs(claim):
     code, verdict = claim_of(CODE + claim)
@@ -83,6 +84,7 @@ def test_a_claim_is_also_checked_where_a_missing_handler_runs(claim):
     assert claim_of(STOPS + claim)[0] == (1 if claim == EVENTUALLY else 3)
 
 
+@pytest.mark.regression
 def test_it_is_unknown_if_that_instance_is_too_large_and_the_advice_works():
     code, verdict = claim_of(CODE + POSSIBLE, "--liveness-states=9")
     assert (code, verdict["status"]) == (3, "unknown")
@@ -91,6 +93,7 @@ def test_it_is_unknown_if_that_instance_is_too_large_and_the_advice_works():
     assert (told.code, "warning" in told.out) == (0, False)
 
 
+@pytest.mark.slow
 def test_with_explicit_sizes_it_passes_with_a_warning():
     told = run("verify", written(STOPS + EVENTUALLY), "--size", "Round=2")
     assert told.code == 0
@@ -98,6 +101,7 @@ def test_with_explicit_sizes_it_passes_with_a_warning():
     assert "1 warning on these instances" in told.out.splitlines()[-1]
 
 
+@pytest.mark.regression
 def test_a_search_for_handlers_that_runs_out_of_time_passes_nothing():
     model = model_of(STOPS + EVENTUALLY)
     held = Possible((), ran=("Node.on_start", "Node.on_timeout_tick", "Node.on_request_advance"))
@@ -107,10 +111,12 @@ def test_a_search_for_handlers_that_runs_out_of_time_passes_nothing():
     assert verdict.reason.startswith("out of time in the search for the handlers")
 
 
+@pytest.mark.regression
 def test_the_sizes_that_are_not_given_still_grow():
     assert claim_of(STOPS + EVENTUALLY, "--size", "Node=1")[1]["status"] == "refuted"
 
 
+@pytest.mark.slow
 def test_no_note_calls_a_handler_unseen_that_a_model_check_has_run(monkeypatch):
     monkeypatch.setattr(Search, "find_enabled", lambda *given: (frozenset(), "nothing"))
     assert "on_request_rotate" in run("verify", written(CODE), "--no-cache").out
@@ -133,6 +139,7 @@ def test_the_probe_finds_an_instance(line):
     assert (code, verdict["deep"]["steps"] > 0) == (0, True)
 
 
+@pytest.mark.regression
 @pytest.mark.parametrize("name", ["compacts_late", "compacts_late_with_marks"])
 def test_a_handler_that_needs_more_operations_leaves_linearizability_unknown(
     name, monkeypatch, tmp_path
@@ -154,6 +161,7 @@ def test_a_handler_that_cannot_run_keeps_nothing_from_passing():
     assert claim_of(shadowed + EVENTUALLY)[1]["status"] == "holds"
 
 
+@pytest.mark.regression
 def test_without_the_probe_only_explicit_sizes_pass(monkeypatch):
     def refuse(*given):
         raise NoCompiler("there is no C compiler")
@@ -172,6 +180,7 @@ def test_without_the_probe_only_explicit_sizes_pass(monkeypatch):
     assert verdict["cautions"][0].startswith("it was not searched from deep states")
 
 
+@pytest.mark.regression
 def test_explore_folds_the_instances_in_which_a_handler_never_ran():
     told = run("explore", written(PAIRS), "--size", "Client=1")
     assert told.code == 0
@@ -203,6 +212,7 @@ def test_a_sort_that_has_reached_nothing_new_waits_for_the_one_that_is_needed():
     assert not growth.is_futile(scope(3, 2))
 
 
+@pytest.mark.regression
 def test_an_instance_that_had_to_wait_is_explored_in_the_end():
     model = model_of(PAIRS)
     schedule = Schedule(model, ExploreOptions(seconds=600.0))
@@ -232,6 +242,7 @@ def test_a_proof_that_ran_out_of_time_may_hide_a_bug(keeps_proofs):
     assert reason in failure_of(deep, "spec.accord").advice
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("upgrade", [(), ("--from", "spec.accord")], ids=["alone", "upgrade"])
 def test_the_advice_knows_whether_proofs_are_kept(upgrade, monkeypatch):
     seen = []
@@ -243,7 +254,7 @@ def test_the_advice_knows_whether_proofs_are_kept(upgrade, monkeypatch):
         assert seen[-1].keeps_proofs is not bool(options)
 
 
-@pytest.mark.ci_cases("verify-rollback*-0", "explore-two_parties*-0")
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(3))
 @pytest.mark.parametrize("name", ["rollback_collapsed_under_commit", "two_parties_in_a_room"])
 @pytest.mark.parametrize("command", ["verify", "explore"])

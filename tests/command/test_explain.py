@@ -41,6 +41,7 @@ def test_the_examples_show_it(code: str) -> None:
     assert given(mended, *previous) == set()
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("code", sorted({"E501", "E503", "E504"}))
 def test_the_commands_give_it(work: Path, code: str) -> None:
     ((command, *arguments),) = (
@@ -56,6 +57,7 @@ def test_the_commands_give_it(work: Path, code: str) -> None:
     assert (result.code, re.findall(r"error\[(\w+)\]", result.err)) == (2, [code])
 
 
+@pytest.mark.slow
 def test_reserved_codes_are_never_reported() -> None:
     sources = [path.read_text("utf-8") for path in Path(accordant.__file__).parent.rglob("*.py")]
     unused = {code.value for code in Code if not any(f".{code.name}" in text for text in sources)}

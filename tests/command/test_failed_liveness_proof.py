@@ -9,6 +9,8 @@ from tests.command.running import run
 from tests.command.test_time_limit import hang_in
 from tests.modelcheck.test_unfinished_liveness import ECHO, WRONG_PROOF
 
+pytestmark = pytest.mark.ci
+
 MODEL_CHECK = "modelcheck.liveness.eventually.decide"
 FAILURE = "fails: `always` in line 15 does not follow"
 
@@ -48,6 +50,7 @@ def test_it_survives_the_time_limit_which_names_the_model_check(spec, monkeypatc
     assert "the time limit was reached (checking liveness of live)" in result.out
 
 
+@pytest.mark.slow
 def test_progress_names_only_what_is_running(tmp_path):
     path = tmp_path / "echo.accord"
     path.write_text(ECHO + WRONG_PROOF)

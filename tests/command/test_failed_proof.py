@@ -20,7 +20,7 @@ from tests.command.running import LOCKSTEP, ONCE, run, text_report
 from tests.deciding import decide_claims
 from tests.inference.specimens import REGISTRATION
 
-pytestmark = pytest.mark.usefixtures("without_derived_lemmas")
+pytestmark = [pytest.mark.ci, pytest.mark.usefixtures("without_derived_lemmas")]
 
 QUICK = ("--jobs", "1", "--search", "0.2", "--infer-time", "0.2")
 HURRIED = {"search": 0.2, "infer_time": 5, "timeout": 120, "jobs": 1, "cache": False}
@@ -97,6 +97,7 @@ def give_up(monkeypatch, reason, lemmas=(LEMMA,)):
     monkeypatch.setattr("accordant.inference.portfolio.find_in_parallel", find)
 
 
+@pytest.mark.slow
 def test_written_invariants_that_are_not_inductive():
     result = run("verify", spec(CHAIN), "--no-infer", *QUICK)
     assert result.code == 1
@@ -126,6 +127,7 @@ def test_the_next_command_works_as_printed(name):
     assert run(*words).code == 0
 
 
+@pytest.mark.slow
 def test_details_list_all_verdicts_and_the_whole_state():
     out = run("verify", spec(CHAIN), "--no-infer", "--details", *QUICK).out
     assert re.search(r"\n    noise +proved\n", out)
@@ -133,6 +135,7 @@ def test_details_list_all_verdicts_and_the_whole_state():
     assert out.count("Is a violation of second reachable?") == 1
 
 
+@pytest.mark.slow
 def test_the_json_has_the_graph_and_the_failure():
     (data,) = json.loads(run("verify", spec(CHAIN), "--no-infer", "--json", *QUICK).out)
     graph = {node["name"]: (node["status"], node["needs"], node["open"]) for node in data["graph"]}
@@ -143,7 +146,7 @@ def test_the_json_has_the_graph_and_the_failure():
     assert accordant.verify("once.accord").data["failure"] is None
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.parametrize("seconds", [60.0, 0.0], ids=["verified again", "no time left"])
 @pytest.mark.parametrize("reason", ["time ran out", "the search made no progress"])
 def test_inference_that_gives_up(monkeypatch, reason, seconds):
@@ -163,7 +166,7 @@ def test_inference_that_gives_up(monkeypatch, reason, seconds):
     assert run(*command_in(result.text)).code == 0
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_step_that_violates_a_proved_lemma_is_not_shown_for_lack_of_time(monkeypatch):
     found = Found((LEMMA,), False, "time ran out", out_of_time=True)
     monkeypatch.setattr("accordant.inference.portfolio.find_in_parallel", lambda *_: found)
@@ -248,6 +251,7 @@ def test_long_names_and_a_large_state_still_fit():
     assert re.search(r"and \d+ more\n  step ", out)
 
 
+@pytest.mark.slow
 def test_verdicts_that_were_held_back_are_printed_on_interrupt(monkeypatch):
     def interrupted(one, settings, pool, observer, **options):
         observer.early(decide_claims(one.model, VerifyOptions()).properties[0])
@@ -267,6 +271,7 @@ FIVE = "protocol Five\nrequest Go\nrole Node never crashes:\n    a: bool\n    b:
 )
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("seconds", "refuted"), [(1000.0, 5), (0.0, 1)])
 def test_after_one_counterexample_the_others_have_limited_time(monkeypatch, seconds, refuted):
     """As in a large spec, the first look for counterexamples is too short."""
@@ -278,6 +283,7 @@ def test_after_one_counterexample_the_others_have_limited_time(monkeypatch, seco
     assert text_report(report, "spec.accord").count("does not preserve") == refuted
 
 
+@pytest.mark.slow
 def test_the_number_of_open_actions_does_not_read_like_an_execution():
     text = LOCKSTEP.replace("request Go", "request Go\nrequest Again", 1).replace(
         "safety", "    on request Again:\n        a += 1\n        b += 2\nsafety"

@@ -36,6 +36,8 @@ def test_what_is_not_one_invariant_is_not_remembered(tmp_path: Path, text: str) 
     assert remembered(one, cache) == good
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_a_spec_with_a_false_fact_is_not_called_proved(tmp_path: Path) -> None:
     text = """\
 protocol Few
@@ -52,7 +54,7 @@ safety asked: forall n: Node: n.gone implies requested Go
     assert "meet is not proved" in result.out
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.usefixtures("without_derived_lemmas")
 def test_one_property_is_proved_though_time_runs_out_for_another(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch

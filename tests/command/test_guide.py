@@ -73,6 +73,7 @@ def test_an_unknown_topic_gets_advice(topic: str, advice: str) -> None:
     assert f"there is no topic '{topic}'; {advice}" in result.err
 
 
+@pytest.mark.slow
 def test_its_commands_and_exit_codes_exist() -> None:
     assert rejected(TEXT) == []
     rows = re.findall(r"(?m)^\| (`.*`) \| (\d) \|", TEXT)
@@ -104,7 +105,7 @@ def test_the_commit_is_proved_unless_it_cleans_up_after_an_unknown_outcome() -> 
     assert accordant.explore(wrong, size="Writer=1,File=1,Version=2,Call=1").status == "refuted"
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_the_election_needs_its_durable_vote() -> None:
     result = accordant.explore(spec(ELECTION.replace("durable ", "")), size="Node=2,Term=2")
     assert result.status == "refuted"

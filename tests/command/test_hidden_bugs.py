@@ -9,7 +9,7 @@ from accordant.pipeline.proof.stages import past_invariants, selection
 
 from tests.command.running import run
 
-pytestmark = pytest.mark.usefixtures("in_folder")
+pytestmark = [pytest.mark.ci, pytest.mark.usefixtures("in_folder")]
 
 PINGS = """protocol Pings
 request Go
@@ -76,7 +76,6 @@ def test_the_error_of_build_has_the_counterexample_as_data() -> None:
     assert "on Ping(false)" in (error.details or "")
 
 
-@pytest.mark.ci
 @pytest.mark.parametrize("proof", ["written", "cached"])
 def test_build_does_not_search_if_it_has_a_proof(
     monkeypatch: pytest.MonkeyPatch, proof: str
@@ -88,7 +87,7 @@ def test_build_does_not_search_if_it_has_a_proof(
     assert accordant.build(path, jobs=1, cache="cache").ok
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_false_invariant_does_not_hide_a_false_claim() -> None:
     result = accordant.verify(spec(SEATS), jobs=1, cache=False, search=1)
     assert result.claim("helper").status == "refuted"
@@ -123,6 +122,7 @@ STAYS = "safety stays: not Node.gone\n"
 GO = "scenario go:\n    with n: Node\n    n: request Go\n"
 
 
+@pytest.mark.regression
 @pytest.mark.parametrize(
     "other",
     [
@@ -137,6 +137,7 @@ def test_another_refutation_does_not_hide_a_false_claim(other: str) -> None:
     assert result.claim("low").status == "refuted"
 
 
+@pytest.mark.regression
 def test_a_dropped_claim_does_not_hide_that_an_old_version_is_unsafe() -> None:
     Path("old.accord").write_text(COUNTS + STAYS)
     new = spec(COUNTS.replace("count += 1", "count := 1"))

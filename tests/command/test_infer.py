@@ -8,6 +8,8 @@ import pytest
 from tests.command.running import run
 from tests.inference.specimens import written
 
+pytestmark = pytest.mark.slow
+
 BELL = """\
 protocol Bell
 
@@ -35,7 +37,6 @@ safety only_if_pressed: forall b: Bell: b.rung or Button.told implies Button.pre
 """
 
 
-@pytest.mark.ci
 def test_invariants_are_written_beside_the_properties(tmp_path: Path) -> None:
     path = written(tmp_path)
     before = path.read_text("utf-8")
@@ -52,7 +53,6 @@ def test_invariants_are_written_beside_the_properties(tmp_path: Path) -> None:
     assert again["invariants"] == []
 
 
-@pytest.mark.ci
 @pytest.mark.usefixtures("without_derived_lemmas")
 def test_a_spec_is_proved_without_invariants(tmp_path: Path) -> None:
     path = written(tmp_path)
@@ -63,7 +63,6 @@ def test_a_spec_is_proved_without_invariants(tmp_path: Path) -> None:
     assert "proved, with " in result.out
 
 
-@pytest.mark.ci
 @pytest.mark.usefixtures("without_derived_lemmas")
 def test_a_proved_spec_is_told_of_a_handler_that_never_comes(tmp_path: Path) -> None:
     """That it does not follows from what was found."""

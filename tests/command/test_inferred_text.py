@@ -9,6 +9,8 @@ from accordant.inference.find import Found
 from tests.command.running import run
 from tests.command.test_next_step import RELAY
 
+pytestmark = pytest.mark.ci
+
 INFER = ("infer", "--jobs", "1", "--no-cache")
 
 CONSTANTS = """protocol Constants
@@ -25,14 +27,14 @@ safety at_once: a = b or a = c or b = c
 """
 
 
-@pytest.mark.ci
+@pytest.mark.regression
 def test_the_proof_of_a_step_is_none_of_an_initial_state_with_the_same_formulas(tmp_path):
     (spec := tmp_path / "spec.accord").write_text(CONSTANTS)
     found = portfolio.find(compile_file(spec).model)
     assert (found.complete, found.proved) == (False, ())
 
 
-@pytest.mark.ci
+@pytest.mark.regression
 def test_a_failed_search_is_not_believed_about_what_it_has_proved(tmp_path, monkeypatch):
     (spec := tmp_path / "spec.accord").write_text(RELAY + "safety plain: true\n")
     claimed = Found((), False, "the search made no progress", proved=("caused", "plain"))

@@ -30,6 +30,7 @@ def test_what_it_writes_is_proved_and_its_test_passes(work: Path, kind: str) -> 
 
 
 @pytest.mark.ci
+@pytest.mark.slow(but=["outbox"])
 @pytest.mark.parametrize("kind", library.STARTERS)
 def test_a_starter_passes_the_coverage_check_of_its_workflow(work: Path, kind: str) -> None:
     spec = library.ROOT_OF_STARTERS / f"{kind}.accord"

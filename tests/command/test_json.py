@@ -43,6 +43,7 @@ def indented(data: Any, depth: int = 0) -> str:
     return "{" + ",".join(items) + margin + "}"
 
 
+@pytest.mark.ci
 def test_the_schema_is_current() -> None:
     jsonschema.Draft202012Validator.check_schema(json_schema())
     assert_current(SCHEMA, indented(json_schema()) + "\n")
@@ -96,12 +97,13 @@ def test_a_spec_with_an_error_gives_a_document(command: str) -> None:
     assert (error["severity"], error["place"]["line"], error["place"]["column"]) == ("error", 3, 8)
 
 
+@pytest.mark.slow
 def test_the_text_is_a_function_of_the_json() -> None:
     result = accordant.verify("forgetful.accord", jobs=1)
     assert render.text(decode(json.loads(json.dumps(result.data)))) == result.text
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_simulation_that_reaches_its_time_limit_is_unknown() -> None:
     run("build", "--unproved", "once.accord")
     options = "--seeds", "100000000", "--jobs", "1", "--timeout", "0.1"

@@ -58,6 +58,7 @@ def undecided(monkeypatch):
     return given
 
 
+@pytest.mark.ci
 def test_a_named_claim_stays_open_only_with_the_option(undecided):
     told = build(SAFE + FINISHES, "--leave-open=finishes")
     assert told.code == 0
@@ -76,6 +77,7 @@ def test_a_named_claim_stays_open_only_with_the_option(undecided):
     assert "or build with --leave-open finishes" in without.text
 
 
+@pytest.mark.ci
 def test_no_proof_rests_on_an_open_claim(undecided):
     failing = PROOF.replace("        never armed(n.tick)\n", "")
     told = build(SAFE + failing + CITES, "--leave-open=finishes", "--json")

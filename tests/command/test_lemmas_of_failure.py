@@ -17,6 +17,8 @@ from accordant.prove.lemmas.declaration import Declaration
 from tests.inference.derived.specs import INTERFERENCE
 from tests.slow_machine import slow_while
 
+pytestmark = pytest.mark.ci
+
 SHOP = """protocol Shop
 request Buy(n: int)
 message Restock(n: int)
@@ -66,7 +68,7 @@ def gave_up(*invariants, reason="the search made no progress", **fields):
     return Found(invariants, False, reason, **fields)
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_the_step_after_inference_satisfies_the_derived_lemmas_which_are_listed(monkeypatch):
     unrelated = invariant("unrelated", "Store.sold <= 5")
     text = SHOP.replace(">= 0", ">= 0 and Store.stock != 3")
@@ -78,7 +80,7 @@ def test_the_step_after_inference_satisfies_the_derived_lemmas_which_are_listed(
     assert not any(lemma["name"] in result.text for lemma in failure["lemmas"])
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.usefixtures("without_derived_lemmas")
 def test_the_step_satisfies_the_likely_lemmas_that_leave_one(monkeypatch):
     model = extended(compile_file(written(RELAY)), [SECOND, NO_ECHO]).model
@@ -90,7 +92,7 @@ def test_the_step_satisfies_the_likely_lemmas_that_leave_one(monkeypatch):
     assert node != sender
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.usefixtures("without_derived_lemmas")
 def test_without_inference_the_step_has_no_number_that_samples_exclude():
     text = SHOP.replace("n * 2", "n").replace("Restock(n) to", "Restock(2 * n) to")
@@ -99,7 +101,7 @@ def test_without_inference_the_step_has_no_number_that_samples_exclude():
     assert int(re.search(r"Restock\((-?\d+)\)", result.data["failure"]["relevant"]["step"])[1]) > 0
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_failed_inference_gives_the_candidates_that_hold_in_its_samples():
     model = compile_file(written(RELAY + "safety idle: forall n: Node: not n.done\n")).model
     found = find(model, Options(seconds=300))
@@ -107,7 +109,6 @@ def test_failed_inference_gives_the_candidates_that_hold_in_its_samples():
     assert found.likely
 
 
-@pytest.mark.ci
 def test_lemmas_that_complete_the_derived_ones_are_a_proof(monkeypatch):
     text = SHOP.replace("n * 2", "n - sold * 2").replace("message", "request Sell\nmessage")
     text = text.replace("    on Restock", "    on request Sell: sold := sold * 2\n    on Restock")
@@ -116,7 +117,7 @@ def test_lemmas_that_complete_the_derived_ones_are_a_proof(monkeypatch):
     assert result.status == "proved"
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_the_claim_in_other_words_is_not_offered():
     reworded = invariant("reworded", "not requested Go implies not exists m: Node: m.done")
     weaker = invariant("weaker", "(forall n: Node: n.done) implies requested Go")
@@ -128,7 +129,7 @@ def test_the_claim_in_other_words_is_not_offered():
     assert kept.nearly == (SECOND,)
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.usefixtures("without_derived_lemmas")
 def test_a_long_list_of_lemmas_is_whole_only_with_details(monkeypatch):
     many = [
@@ -144,6 +145,7 @@ def test_a_long_list_of_lemmas_is_whole_only_with_details(monkeypatch):
     assert all(lemma.text.splitlines()[1].strip() in long.text for lemma in many)
 
 
+@pytest.mark.slow
 def test_a_selection_that_runs_out_of_time_asks_for_time(monkeypatch):
     slow_while(monkeypatch, "deriving lemmas", 250)
     spec = written(SHOP)
@@ -153,7 +155,6 @@ def test_a_selection_that_runs_out_of_time_asks_for_time(monkeypatch):
     assert "--timeout" in failure["command"]
 
 
-@pytest.mark.ci
 def test_reports_for_ci_name_the_step_that_breaks_an_outline():
     result = accordant.verify(written(INTERFERENCE), infer=False, search=0.1, jobs=1)
     alerts = json.loads(result.sarif())["runs"][0]["results"]

@@ -8,7 +8,7 @@ import pytest
 from tests.manual import block
 from tests.packages import NAMES, within
 
-pytestmark = pytest.mark.ci
+pytestmark = pytest.mark.slow
 
 PROOF = """
 fact meet: forall p, q: Majority: exists n: Voter: n in p and n in q

@@ -7,10 +7,13 @@ import pytest
 
 from tests.command.running import WEAK, run, run_process
 
+pytestmark = pytest.mark.ci
+
 CONTRA = Path(__file__).parent / "specs" / "contra.accord"
 REPORTS = "--json --junit j.xml --sarif s.sarif --annotations"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "command",
     [
@@ -58,6 +61,7 @@ def test_the_exit_code_of_the_language_server(proofs, shutdown, code):
     assert (result.code, result.err) == (code, "")
 
 
+@pytest.mark.regression
 @pytest.mark.parametrize(
     ("encoding", "end"),
     [("utf-8", "\n"), ("utf-8-sig", "\r\n"), ("utf-8", "\r")],

@@ -46,6 +46,7 @@ def spec(text: str) -> Path:
     return Path("spec.accord")
 
 
+@pytest.mark.regression
 @pytest.mark.parametrize("threshold", [5, 11])
 def test_explore_takes_enough_values_to_form_a_quorum(threshold: int) -> None:
     result = run("explore", spec(JURY.format(threshold)), "--jobs", "1")
@@ -58,6 +59,7 @@ def test_verify_takes_enough_values_to_form_a_quorum() -> None:
     assert result.claim("open").status == "refuted"
 
 
+@pytest.mark.regression
 def test_explore_does_not_pass_where_no_quorum_can_be_formed() -> None:
     result = run("explore", spec(JURY.format(100)), "--jobs", "1")
     assert result.code == 3
@@ -86,6 +88,7 @@ def test_a_hundred_values_do_not_crash_the_symmetry_reduction() -> None:
     assert run("explore", spec(text), "--size", "Juror=100", "--jobs", "1").code == 1
 
 
+@pytest.mark.regression
 @pytest.mark.parametrize(
     "quorum",
     [
@@ -101,6 +104,7 @@ def test_a_bug_behind_a_handlers_quorum_is_found(quorum: str) -> None:
     assert accordant.verify(path, jobs=1, cache=False).claim("backed").status == "refuted"
 
 
+@pytest.mark.regression
 @pytest.mark.parametrize(("threshold", "advice"), [(100, "--size Signer=100"), (5000, "verify")])
 def test_explore_does_not_pass_where_a_handlers_quorum_cannot_be_formed(threshold, advice) -> None:
     path = spec(PETITION.format(f"quorum Valid of Signer: size >= {threshold}"))
@@ -119,6 +123,7 @@ def test_a_right_spec_passes_in_an_instance_that_forms_its_quorum() -> None:
     assert "4 Signer" in result.out
 
 
+@pytest.mark.regression
 @pytest.mark.parametrize(
     ("quorum", "guard"),
     [
@@ -158,6 +163,7 @@ def test_a_quorum_that_nothing_uses_need_not_be_formed() -> None:
     assert run("explore", spec(text), "--jobs", "1").code == 0
 
 
+@pytest.mark.regression
 def test_a_large_parameter_of_a_threshold_does_not_make_a_spec_vacuous() -> None:
     text = PETITION.format("parameter k: k >= 20\nquorum Valid of Signer: size >= k")
     result = run("explore", spec(text), "--jobs", "1")

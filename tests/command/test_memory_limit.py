@@ -64,6 +64,7 @@ def verified(text):
     return accordant.verify("spec.accord", jobs=1, cache=False)
 
 
+@pytest.mark.ci
 def test_only_the_innermost_work_is_stopped(greedy):
     def outer():
         with pytest.raises(OutOfMemory):
@@ -73,6 +74,7 @@ def test_only_the_innermost_work_is_stopped(greedy):
     assert limited(None, outer) == 100_000
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(("text", "status"), [(RIGHT, "proved"), (WRONG, "refuted")], ids="ab")
 def test_the_proof_and_the_other_searches_go_on(monkeypatch, greedy, text, status):
     monkeypatch.setattr(NoveltySearch, "violations", greedy)
@@ -81,6 +83,7 @@ def test_the_proof_and_the_other_searches_go_on(monkeypatch, greedy, text, statu
     assert ["for lack of memory" in note for note in notes(result)] == [True]
 
 
+@pytest.mark.ci
 def test_a_counterexample_survives_its_shortening(monkeypatch, greedy):
     monkeypatch.setattr(portfolio.Search, "_searched_shorter", greedy)
     result = verified(LONG)
@@ -125,7 +128,7 @@ except OutOfMemory:
 """
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.parametrize("work_", ["in_python", "in_the_solver"])
 def test_real_growth_is_stopped(monkeypatch, work_):
     monkeypatch.setenv(memory.VARIABLE, "100")

@@ -63,8 +63,7 @@ def test_paths_that_cannot_be_read(command: str, path: str, message: str) -> Non
     assert message in result.err
 
 
-@pytest.mark.slow_cases("*")
-@pytest.mark.default_cases("conjunctions", "negations", "sums")
+@pytest.mark.slow
 @pytest.mark.parametrize("name", DEEP)
 def test_deep_nesting_is_understood_or_refused(work: Path, name: str) -> None:
     (work / "x.accord").write_text(ONCE + f"\nsafety deep: {DEEP[name]}\n")
@@ -73,6 +72,7 @@ def test_deep_nesting_is_understood_or_refused(work: Path, name: str) -> None:
     assert (result.code == 0) == (result.err == "")
 
 
+@pytest.mark.ci
 def test_deep_blocks_are_refused(work: Path) -> None:
     lines = [" " * (8 + depth) + "if kept is none:" for depth in range(500)]
     text = "\n".join([*lines, " " * 600 + "kept := some value"])
@@ -179,6 +179,7 @@ def test_clusters_that_cannot_be(module: str, nodes: str, message: str) -> None:
     assert message in result.err
 
 
+@pytest.mark.ci
 def test_a_module_of_another_spec_than_there_is_now(work: Path, module: str) -> None:
     (work / "once.accord").write_text(ONCE.replace("durable kept", "kept"))
     stale = run("simulate", module, "--seeds", "1")

@@ -13,7 +13,7 @@ from tests.command.running import run
 from tests.command.test_json import printed
 
 SELF_REMOVAL = Path(__file__).parent / "self_removal.accord"
-pytestmark = pytest.mark.usefixtures("without_derived_lemmas")
+pytestmark = [pytest.mark.ci, pytest.mark.usefixtures("without_derived_lemmas")]
 
 QUICK = ("--jobs", "1", "--search", "0.2", "--infer-time", "0.2")
 
@@ -82,6 +82,7 @@ def test_a_refuted_claim_does_not_make_another_lack_an_invariant(tmp_path: Path)
     assert "does not preserve caused" not in output
 
 
+@pytest.mark.slow
 def test_the_end_of_inference_is_announced_while_the_search_goes_on(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -101,7 +102,7 @@ def test_the_end_of_inference_is_announced_while_the_search_goes_on(
     assert "out of candidates for caused. Only the search for a bug goes on" in result.err
 
 
-@pytest.mark.slow
+@pytest.mark.slow(but=["no spec can state it-infer"])
 @pytest.mark.parametrize("command", ["verify", "infer"])
 @pytest.mark.parametrize(
     "lemma",

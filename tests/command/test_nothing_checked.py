@@ -26,6 +26,7 @@ def built(spec: Path | str) -> str:
     return f"generated/{Path(spec).stem}.py"
 
 
+@pytest.mark.regression
 @pytest.mark.ci
 def test_a_timer_that_nothing_starts() -> None:
     verified = run("verify", SPECS / "silent_timer.accord")
@@ -44,6 +45,8 @@ def test_a_timer_that_nothing_starts() -> None:
     assert set(data["never_ran"]) == set(data["handlers"])
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 @pytest.mark.parametrize("check", ["every", "off"])
 def test_steps_that_are_all_ignored(work: Path, check: str) -> None:
     Path("never.accord").write_text(NEVER)
@@ -71,6 +74,7 @@ def test_a_replay_in_which_the_code_ignores_all(work: Path) -> None:
     assert result.out.endswith("nothing checked: the code ignored every step\n")
 
 
+@pytest.mark.regression
 @pytest.mark.ci
 def test_constants_are_drawn_so_that_the_assumptions_hold() -> None:
     module = built(SPECS / "ring.accord")
@@ -82,7 +86,7 @@ def test_constants_are_drawn_so_that_the_assumptions_hold() -> None:
         assert data["handlers"]["Node.on_candidate_2"] > 0
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_what_is_put_off_is_counted_by_assumption() -> None:
     module = built(SPECS / "jobs_wrong_delays.accord")
     result = run("simulate", module, "--seeds", "5", "--jobs", "1", "--faults", "none")

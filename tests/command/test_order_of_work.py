@@ -54,6 +54,7 @@ def work_on(verify, text):
     return status, any(one.message.startswith(("inferring", "deriving")) for one in shown)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "edited", [GUARDED, ELECTION.replace("voted", "chosen")], ids=["guard", "new name"]
 )
@@ -62,14 +63,14 @@ def test_an_edit_keeps_the_lemmas(verify, edited):
     assert work_on(verify, edited) == ("proved", False)
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_shallow_bug_comes_before_any_lemma_and_its_fix_has_the_old_ones(verify):
     verify(ELECTION)
     assert work_on(verify, ELECTION.replace("durable ", "")) == ("refuted", False)
     assert work_on(verify, GUARDED) == ("proved", False)
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.usefixtures("without_derived_lemmas")
 def test_a_new_claim_that_is_open_leaves_the_old_one_proved(verify, monkeypatch):
     verify(ELECTION)
@@ -78,13 +79,13 @@ def test_a_new_claim_that_is_open_leaves_the_old_one_proved(verify, monkeypatch)
     assert (verdicts["one_leader"], verdicts["asked"]) == ("proved", "unknown")
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_no_infer_leaves_out_the_lemmas_of_the_last_run(verify):
     verify(ELECTION)
     assert verify(GUARDED, infer=False, search=0.01).status == "not inductive"
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_written_invariants_come_before_those_of_the_last_run(verify):
     verify(ELECTION)
     written = """
@@ -112,6 +113,7 @@ safety good: forall n: Node: not n.bad
 """
 
 
+@pytest.mark.regression
 @pytest.mark.ci
 @pytest.mark.parametrize(
     "handler",
@@ -128,6 +130,7 @@ def test_needless_lemmas_of_the_last_run_change_no_verdict(verify, handler):
     assert "derived" not in result.text
 
 
+@pytest.mark.regression
 @pytest.mark.ci
 def test_a_liveness_proof_gets_no_needless_lemma_of_the_last_run(verify, monkeypatch):
     live = "eventually ends: true leads to true\n    proof:\n        inductive true\n"
@@ -136,7 +139,7 @@ def test_a_liveness_proof_gets_no_needless_lemma_of_the_last_run(verify, monkeyp
     verify(PINGS.replace("bad := true", "output Whisper") + live, search=0.1)
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_an_old_version_that_violates_a_dropped_claim_keeps_its_lemmas(verify, tmp_path):
     old = tmp_path / "old.accord"
     old.write_text(PINGS + "safety dropped: forall n: Node: not requested Go at n\n")
@@ -155,6 +158,7 @@ def test_an_old_version_that_violates_a_dropped_claim_keeps_its_lemmas(verify, t
     ],
 )
 @pytest.mark.ci
+@pytest.mark.slow(but=["*Majority*"])
 def test_a_false_lemma_of_the_last_run_leaves_no_trace(verify, tmp_path, false):
     verify(ELECTION)
     one, cache = compile_file(tmp_path / "spec.accord"), Cache(tmp_path / "cache")
@@ -165,7 +169,7 @@ def test_a_false_lemma_of_the_last_run_leaves_no_trace(verify, tmp_path, false):
     assert "guess" not in str(result.data["facts"]) + str(result.data["inferred"])
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.usefixtures("without_derived_lemmas")
 def test_inference_starts_from_the_lemmas_that_an_edit_has_left(verify, monkeypatch):
     verify(ELECTION)
@@ -213,7 +217,7 @@ def test_a_search_stalls_when_no_further_claim_becomes_inductive(turns, stalled)
     assert progress.has_stalled == stalled
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.usefixtures("without_derived_lemmas")
 def test_a_stalled_proof_stops_both_searches_and_says_so(verify, monkeypatch):
     shorten_patience(monkeypatch)
@@ -222,7 +226,7 @@ def test_a_stalled_proof_stops_both_searches_and_says_so(verify, monkeypatch):
     assert "nothing had improved for a while" in result.text
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.usefixtures("without_derived_lemmas")
 def test_a_search_for_bugs_that_is_stopped_after_the_last_candidate_says_so(verify, monkeypatch):
     exhausted = find.Found((), False, "no candidates", exhausted=True)
@@ -232,7 +236,7 @@ def test_a_search_for_bugs_that_is_stopped_after_the_last_candidate_says_so(veri
     assert "no candidates; nothing had improved for a while" in result.text
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.parametrize("script", sorted(EDITS.glob("*.toml")), ids=lambda path: path.stem)
 def test_the_edits_of_the_benchmark_apply(script, tmp_path):
     content = tomllib.loads(script.read_text())

@@ -41,7 +41,7 @@ def test_an_unknown_source_is_never_looked_up_by_name():
     assert "unknown" in found.caveat
 
 
-@pytest.mark.slow
+@pytest.mark.ci
 def test_init_writes_the_source_and_the_permissions():
     assert run("init").code == 0
     assert re.search(r"^accordant @ \S+$", Path("requirements.txt").read_text(), re.MULTILINE)

@@ -3,12 +3,15 @@
 import json
 from pathlib import Path
 
+import pytest
+
 from tests.command.running import run
 from tests.modelcheck.test_kinds import LEAKY
 
 QUICK = ("--no-infer", "--search", "10", "--counterexamples", "3")
 
 
+@pytest.mark.ci
 def test_all_ways_are_told(work: Path) -> None:
     (work / "leaky.accord").write_text(LEAKY)
     result = run("verify", "leaky.accord", *QUICK, "--save-executions", "saved")

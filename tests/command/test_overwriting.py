@@ -39,6 +39,7 @@ def test_build_replaces_a_generated_module(module, newline):
     assert "from once.accord" in Path("once.py").read_text("utf-8")
 
 
+@pytest.mark.regression
 @pytest.mark.ci
 def test_simulate_saves_beside_a_file_of_the_user():
     def saved(*more):
@@ -52,6 +53,8 @@ def test_simulate_saves_beside_a_file_of_the_user():
     assert saved("--save", path) == path.name
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_executions_are_saved_beside_a_file_of_the_user():
     run("verify", "forgetful.accord", "--save-executions", "out")
     path = mine(min(Path("out").iterdir()))
@@ -61,6 +64,7 @@ def test_executions_are_saved_beside_a_file_of_the_user():
     assert json.loads(path.with_suffix(".2.json").read_text())["steps"]
 
 
+@pytest.mark.regression
 @pytest.mark.ci
 @pytest.mark.parametrize("name", ["history.jsonl", "history.svg", "backup/photo"])
 def test_torture_refuses_a_directory_with_the_names_of_its_results(name):
@@ -80,6 +84,8 @@ def test_nodes_and_backups_keep_files_with_similar_names(work):
     assert {path.read_text() for path in paths} == {MINE}
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_a_local_cluster_keeps_a_cluster_file_of_the_user(proofs):
     node = NodeConfig("s1", "Store", Address("127.0.0.1", 17001))
     text = MINE + dump_config(ClusterConfig("Once", {"s1": node}))

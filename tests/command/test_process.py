@@ -14,9 +14,12 @@ import pytest
 from tests.command.running import COMMAND, ROOT, environment, hear_interrupts, run_process
 from tests.processes import children
 
+pytestmark = pytest.mark.ci
+
 PAXOS = str(ROOT / "specs/paxos.accord")
 
 
+@pytest.mark.slow
 def test_a_pipe_gets_the_result_and_nothing_else(proofs: Path) -> None:
     result = run_process(proofs, "verify", "once.accord")
     assert (result.code, result.err) == (0, "")
@@ -24,6 +27,7 @@ def test_a_pipe_gets_the_result_and_nothing_else(proofs: Path) -> None:
     assert "\x1b" not in result.out
 
 
+@pytest.mark.slow
 def test_a_reader_that_goes_away(proofs: Path) -> None:
     reader, writer = os.pipe()
     os.close(reader)
@@ -46,6 +50,7 @@ def test_a_project_is_complete_although_the_reader_has_gone(proofs: Path) -> Non
     assert Path("generated/lock.py").exists()
 
 
+@pytest.mark.slow
 def test_all_specs_are_formatted_although_the_reader_has_gone(proofs: Path) -> None:
     specs = [Path("a.accord"), Path("b.accord")]
     for spec in specs:
@@ -79,11 +84,13 @@ def test_a_disk_that_is_full(proofs: Path) -> None:
     assert "Traceback" not in result.stderr
 
 
+@pytest.mark.slow
 def test_streams_that_are_closed(proofs: Path) -> None:
     command = f'"{sys.executable}" -m accordant verify once.accord >&- 2>&-'
     assert subprocess.run(["sh", "-c", command], env=environment(proofs)).returncode == 0
 
 
+@pytest.mark.slow
 def test_letters_that_the_output_cannot_show(proofs: Path, work: Path) -> None:
     text = (work / "once.accord").read_text().replace("A store", "A störe \N{SNOWMAN}")
     (work / "once.accord").write_text(text.replace("one_value", "öne"), encoding="utf-8")
@@ -240,6 +247,7 @@ def test_an_interrupt_that_python_would_ignore_prints_no_traceback(moment):
     assert (result.returncode, result.stderr) == (130, "interrupted\n")
 
 
+@pytest.mark.slow
 def test_an_answer_from_the_cache_loads_no_solver(proofs: Path) -> None:
     run_process(proofs, "verify", "once.accord")
     script = (
@@ -258,6 +266,7 @@ def test_an_answer_from_the_cache_loads_no_solver(proofs: Path) -> None:
     assert not loaded & {"z3", "pysat", "rich", "multiprocessing"}
 
 
+@pytest.mark.slow
 def test_a_process_that_is_suspended_is_not_interrupted() -> None:
     script = """
 import time

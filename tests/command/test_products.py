@@ -15,6 +15,7 @@ from accordant_runtime.products.table import PRODUCTS
 from tests.command.running import run
 
 
+@pytest.mark.ci
 def test_both_programs_use_one_store(tmp_path, capsys):
     data = "store", "--data", str(tmp_path)
     assert run(*data, "--slots", "1", "put", "ada", "7").out == "stored\n"

@@ -2,6 +2,7 @@
 
 import json
 
+import pytest
 from accordant.describe.proofs.profile import profile_of
 from accordant.frontend import compile_file
 from accordant.prove.profile import claims_in
@@ -11,6 +12,7 @@ from accordant.verdict import Obligation, ObligationResult, Profile, Profiled, P
 from tests.command.running import ROOT, run
 
 
+@pytest.mark.ci
 def test_the_slowest_obligations_are_looked_at_again() -> None:
     result = run("verify", "once.accord", "--profile")
     assert result.code == 0
@@ -28,6 +30,7 @@ def test_the_slowest_obligations_are_looked_at_again() -> None:
     assert any(one["applied"].get(invariant, 0) > 0 for one in using)
 
 
+@pytest.mark.ci
 def test_what_would_help_is_said_where_it_is_worth_it() -> None:
     model = compile_file(ROOT / "specs/paxos.accord").model
     assert claims_in(model, "older_ballots_are_closed") == 3

@@ -48,6 +48,7 @@ def reported(code: int) -> tuple[list[str], int]:
     return cases, len(errors)
 
 
+@pytest.mark.slow(only=["not inductive", "visited"])
 @pytest.mark.parametrize("case", CASES)
 def test_what_is_not_well_is_reported(case: str) -> None:
     code, *arguments = CASES[case]
@@ -59,6 +60,7 @@ def test_what_is_not_well_is_reported(case: str) -> None:
     assert len([a for a in annotated(result.err) if a[0] == "error"]) == errors
 
 
+@pytest.mark.ci
 def test_what_is_known_is_reported_like_what_is_found(work: Path) -> None:
     text = ONCE.replace("durable kept", "kept") + "\n# reported twice\n"
     (work / "twice.accord").write_text(text)
@@ -69,6 +71,7 @@ def test_what_is_known_is_reported_like_what_is_found(work: Path) -> None:
     assert reports == [Path(name).read_bytes() for name in (FORMATS[1], FORMATS[3])]
 
 
+@pytest.mark.slow
 def test_simulations_and_traces(work: Path) -> None:
     run("build", "--unproved", "forgetful.accord", "once.accord")
     few = ("--jobs", "1", "--seeds", "8")
@@ -141,6 +144,7 @@ def test_what_was_killed_is_reported_as_unfinished(monkeypatch: pytest.MonkeyPat
     assert re.search("interrupted", Path("out/junit.xml").read_text("utf-8"))
 
 
+@pytest.mark.ci
 def test_what_was_known_at_an_interrupt_is_reported(monkeypatch: pytest.MonkeyPatch) -> None:
     def with_delays(*_: object) -> None:
         raise KeyboardInterrupt

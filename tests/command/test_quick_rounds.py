@@ -19,6 +19,8 @@ from accordant.verdict import Obligation
 from benchmarks.without import without
 from tests.compiling import model_of
 
+pytestmark = pytest.mark.ci
+
 DRIFT = """protocol Drift
 request Go
 request Hop
@@ -78,6 +80,7 @@ def failing(result):
     return [one for one in result.data["obligations"] if one["status"] == "refuted"]
 
 
+@pytest.mark.slow
 def test_a_failing_step_is_reused_until_an_invariant_excludes_it(verify, monkeypatch):
     searches = counting(monkeypatch, CounterexampleFinder, "find")
     assert len(failing(verify(DRIFT))) == 1
@@ -89,6 +92,7 @@ def test_a_failing_step_is_reused_until_an_invariant_excludes_it(verify, monkeyp
     assert verify(DRIFT + "invariant twice: Node.b = 2 * Node.a\n").ok
 
 
+@pytest.mark.slow
 def test_the_search_is_repeated_only_for_new_open_obligations(verify, monkeypatch):
     looks = counting(monkeypatch, background, "first_look")
     text = DRIFT + WITH_A_LEMMA
@@ -103,11 +107,13 @@ def test_the_search_is_repeated_only_for_new_open_obligations(verify, monkeypatc
     assert len(looks) == 3
 
 
+@pytest.mark.slow
 def test_a_false_invariant_is_refuted_in_code_that_was_searched_before(verify):
     assert verify(DRIFT + WITH_A_LEMMA).status == "not inductive"
     assert verify(DRIFT + WITH_A_LEMMA + "invariant low: Node.b < 6\n").status == "refuted"
 
 
+@pytest.mark.slow
 def test_the_code_is_analysed_again_only_if_it_has_changed(verify, monkeypatch):
     analyses = counting(monkeypatch, Flow, "_solve")
     text = DRIFT + WITH_A_LEMMA
@@ -193,7 +199,6 @@ safety positive: forall b: B: b.y >= 0
 TOTAL = "total: forall b: B: b.z = sum(b.bal[k] for k: K)\n"
 
 
-@pytest.mark.ci
 def test_a_repaired_claim_is_not_suspected_again(verify):
     assert "does not preserve positive" in verify(SUMS).text
     repaired = f"{SUMS}invariant {TOTAL}invariant each: forall b: B, k: K: b.bal[k] >= 0\n"
@@ -202,7 +207,7 @@ def test_a_repaired_claim_is_not_suspected_again(verify):
     assert "does not preserve positive" not in text
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_new_bug_in_another_step_of_an_open_claim_is_searched_for(verify):
     code = SUMS.partition("safety")[0].replace("q := 1", "z += 1").replace("x + z", "x")
     assert verify(f"{code}safety {TOTAL}", search=None).status == "not inductive"
@@ -231,6 +236,7 @@ def test_wrong_guesses_leave_the_failing_step_and_do_not_slow_the_next_round(ver
     assert verify(DRIFT + WITH_A_LEMMA + repaired).ok
 
 
+@pytest.mark.slow
 def test_a_further_candidate_that_is_true_in_the_failing_state_is_not_tried(verify, monkeypatch):
     guessing(monkeypatch, [-1, 50, 60])
     attempts = counting(monkeypatch, Light, "attempt")
@@ -258,6 +264,7 @@ def test_the_step_is_shown_before_the_search_for_a_bug(verify):
     assert [*dict.fromkeys(events)] == ["step", "search"]
 
 
+@pytest.mark.slow
 def test_only_the_lemmas_of_blocked_claims_are_postponed(verify, monkeypatch):
     stamps = WITH_A_LEMMA.replace("Put", "Set").replace("Note", "Stamp").replace("Peer", "Other")
     text = DRIFT + WITH_A_LEMMA + stamps + "safety apart: forall p: Peer: p.last >= 0\n"
@@ -272,6 +279,7 @@ def test_only_the_lemmas_of_blocked_claims_are_postponed(verify, monkeypatch):
     assert verify(text + "invariant twice: Node.b = 2 * Node.a\n").ok
 
 
+@pytest.mark.slow
 def test_an_edited_assumption_is_searched_again(verify):
     hop = "on request Hop(n) when a = 0:\n        assume n = 0\n        b += n\n"
     text = DRIFT.replace("on request Hop:\n        a += 2\n        b += 4\n", hop)

@@ -54,6 +54,7 @@ def hide_cvc5(monkeypatch):
 # --- verify --------------------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 def test_check_adds_both_results_even_after_a_cached_run():
     assert "proof checker" not in run("verify", "once.accord").out
     for _ in range(2):
@@ -67,6 +68,7 @@ def test_check_adds_both_results_even_after_a_cached_run():
     assert "check" not in accordant.verify("once.accord").data
 
 
+@pytest.mark.slow
 def test_a_counterexample_is_replayed():
     result = accordant.verify("forgetful.accord", check=True)
     assert (result.status, result.exit_code) == ("refuted", 1)
@@ -74,11 +76,13 @@ def test_a_counterexample_is_replayed():
     assert "proof checker" in result.html()
 
 
+@pytest.mark.ci
 def test_inferred_invariants_are_in_the_certificate():
     assert accordant.verify("weak.accord", certificate="weak.json")
     assert accordant.check_proof("weak.json", spec="weak.accord")
 
 
+@pytest.mark.ci
 @pytest.mark.usefixtures("false_proof")
 @pytest.mark.parametrize("options", [("--recheck",), ("--certificate", "out.json")])
 def test_the_checker_stops_a_false_proof(options):
@@ -109,6 +113,7 @@ def test_a_refusal_of_the_provers_own_certificate_is_an_internal_error(monkeypat
     assert re.search(f"it declares too much\n.*{DISBELIEF}", result.err)
 
 
+@pytest.mark.ci
 def test_an_undecided_obligation_does_not_pass(monkeypatch):
     answer_always(monkeypatch, "unknown")
     result = accordant.verify("once.accord", check=True, cache=False)
@@ -120,6 +125,7 @@ def test_an_undecided_obligation_does_not_pass(monkeypatch):
     assert accordant.verify("forgetful.accord", check=True, cache=False).status == "refuted"
 
 
+@pytest.mark.slow
 def test_what_the_interpreter_cannot_decide_is_only_named(monkeypatch):
     found = Interpreted(1, 1, undecided=tuple((f"claim{n}", "infinite") for n in range(9)))
     monkeypatch.setattr(rechecks, "interpret", lambda *arguments: found)
@@ -130,6 +136,7 @@ def test_what_the_interpreter_cannot_decide_is_only_named(monkeypatch):
     assert len(result.data["check"]["interpreter"]["undecided"]) == 9
 
 
+@pytest.mark.ci
 def test_only_selects_claims_but_not_handlers():
     assert accordant.verify("once.accord", only="one_value", check=True).data["check"]["checker"]
     result = run("verify", "once.accord", "--only", "Store.on_request_put", "--recheck")
@@ -137,6 +144,7 @@ def test_only_selects_claims_but_not_handlers():
     assert "selects the handler" in result.err
 
 
+@pytest.mark.slow
 def test_answers_are_remembered_in_the_cache_until_it_is_cleared(work, monkeypatch):
     monkeypatch.setenv("ACCORDANT_CACHE", str(work / "cache"))
     memory = work / "cache" / "confirmed"
@@ -167,6 +175,7 @@ def test_an_interrupt_gives_no_verdict(monkeypatch):
 # --- certificates --------------------------------------------------------------------------------
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig"])
 def test_a_certificate_is_confirmed(encoding):
     for _ in range(2):
@@ -178,6 +187,7 @@ def test_a_certificate_is_confirmed(encoding):
     assert data["confirmed"] == data["obligations"] > 0
 
 
+@pytest.mark.ci
 def test_no_certificate_is_written_for_what_is_not_proved():
     result = run("verify", "forgetful.accord", "--certificate", "out.json")
     assert result.code == 1
@@ -223,6 +233,8 @@ def test_a_wrong_certificate_is_refused(file, spec, reason):
     assert "--certificate FILE` writes" in result.err
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_a_missing_obligation_is_rejected_and_an_omitted_claim_undecided():
     run(*CERTIFY)
     data = json.loads(Path("once.json").read_text())
@@ -245,6 +257,7 @@ def test_a_spec_without_claims_does_not_pass(monkeypatch):
     assert run(*CHECK).code == 4
 
 
+@pytest.mark.ci
 def test_claims_outside_the_certificate_are_named():
     Path("once.accord").write_text(f"{ONCE}\npossible done: exists s: Store: s.kept is some\n")
     assert run(*CERTIFY).code == 0
@@ -253,6 +266,7 @@ def test_claims_outside_the_certificate_are_named():
     assert out.splitlines()[-1].endswith("; not covered: possible done")
 
 
+@pytest.mark.slow
 def test_an_upgrade_is_checked():
     Path("old.accord").write_text(ONCE)
     assert run(*CERTIFY, "--from", "old.accord", "--mode", "stop", "--recheck").code == 0
@@ -266,6 +280,8 @@ def test_an_upgrade_is_checked():
     assert run(*CHECK).err.rstrip().endswith("--from")
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_an_upgrade_cannot_declare_an_infinite_sum():
     Path("old.accord").write_text(ONCE)
     assert run(*CERTIFY, "--from", "old.accord", "--mode", "stop").code == 0
@@ -276,6 +292,7 @@ def test_an_upgrade_cannot_declare_an_infinite_sum():
     assert (refused.code, "infinitely many" in refused.err) == (2, True)
 
 
+@pytest.mark.regression
 @pytest.mark.ci
 def test_a_rolling_upgrade_cannot_take_an_earlier_one_for_a_stop(monkeypatch):
     versions = ("--from", "first.accord", "--from", "second.accord", "--mode", "rolling")
@@ -288,6 +305,7 @@ def test_a_rolling_upgrade_cannot_take_an_earlier_one_for_a_stop(monkeypatch):
     assert run(*CHECK, *versions).code == 3
 
 
+@pytest.mark.slow
 def test_a_declared_upgrade_is_checked():
     Path("old.accord").write_text(ONCE)
     Path("once.accord").write_text(
@@ -297,6 +315,7 @@ def test_a_declared_upgrade_is_checked():
     assert json.loads(run(*CHECK, "--json").out)["upgrades"] == ["rolling", "rollback"]
 
 
+@pytest.mark.ci
 def test_scripts_replace_those_of_an_earlier_run_and_nothing_else():
     run(*CERTIFY)
     result = accordant.check_proof("once.json", spec="once.accord", smtlib="scripts")
@@ -319,6 +338,7 @@ def test_scripts_replace_those_of_an_earlier_run_and_nothing_else():
 # --- build ---------------------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 def test_build_check_does_not_depend_on_the_solver(monkeypatch):
     first = accordant.build("once.accord")
     assert re.search(r"\nProof checked: yes\D* every obligation with cvc5.\n", first.source)
@@ -335,6 +355,7 @@ def test_build_check_does_not_depend_on_the_solver(monkeypatch):
     assert "Proof checked" not in accordant.build("once.accord", unproved=True).source
 
 
+@pytest.mark.slow
 def test_build_names_undecided_obligations_and_passes(monkeypatch):
     answer_always(monkeypatch, "unknown")
     result = accordant.build("once.accord", cache=False)
@@ -346,6 +367,7 @@ def test_build_names_undecided_obligations_and_passes(monkeypatch):
     assert accordant.validate(result).status == "validated"
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("false_proof")
 def test_build_writes_no_module_for_a_false_proof():
     assert Path("forgetful.accord").read_text() == FORGETFUL
@@ -354,6 +376,7 @@ def test_build_writes_no_module_for_a_false_proof():
     assert not Path("generated").exists()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("command", [("verify", "--recheck"), ("build",)])
 def test_the_checks_get_the_time_that_the_proof_has_left(monkeypatch, command):
     clock, certify, verify = time.monotonic, rechecks.certify, proof.run_stages

@@ -66,7 +66,7 @@ def test_a_refutation_comes_with_its_execution() -> None:
     check(execution)
 
 
-@pytest.mark.slow
+@pytest.mark.ci
 def test_each_message_knows_the_step_that_sent_it() -> None:
     run("verify", ROOT / "specs/paxos.accord", "--report", "report.html")
     page = part()
@@ -99,6 +99,7 @@ def test_lines_know_what_leans_on_them() -> None:
     assert any(record.startswith("output Done(") for record in step["past"])
 
 
+@pytest.mark.ci
 def test_a_verdict_that_is_recalled_writes_the_same_page(
     monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
@@ -161,6 +162,7 @@ def test_a_run_that_is_interrupted_says_so(monkeypatch: pytest.MonkeyPatch) -> N
 # --- the other commands ----------------------------------------------------------------------
 
 
+@pytest.mark.slow
 def test_explore_shows_the_execution_that_it_found() -> None:
     assert run("explore", "forgetful.accord", "--report", "report.html").code == 1
     page = part()
@@ -176,6 +178,7 @@ def test_explore_shows_the_execution_that_it_found() -> None:
     }
 
 
+@pytest.mark.ci
 def test_simulate_shows_the_violation_and_so_does_its_replay() -> None:
     run("build", "--unproved", "forgetful.accord")
     options = ("simulate", "generated/forgetful.py", "--jobs", "1", "--report", "report.html")
@@ -190,6 +193,7 @@ def test_simulate_shows_the_violation_and_so_does_its_replay() -> None:
     assert again["steps"] == execution["steps"]
 
 
+@pytest.mark.slow
 def test_a_simulation_without_violation_shows_its_first_seed() -> None:
     run("build", "--unproved", "once.accord")
     options = ("--seeds", "2", "--steps", "60", "--jobs", "1", "--report", "report.html")
@@ -201,6 +205,7 @@ def test_a_simulation_without_violation_shows_its_first_seed() -> None:
     check(execution)
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("change", "ending"),
     [(WEAKER, "false: Acceptor.promised(self) < ballot"), (FORGOTTEN, "promised")],
@@ -260,6 +265,7 @@ def test_a_scenario_that_does_not_happen_is_explained_at_the_top() -> None:
     assert part()["claims"][-1]["remarks"][0] == blocked
 
 
+@pytest.mark.ci
 @pytest.mark.usefixtures("without_derived_lemmas")
 def test_the_page_has_the_warnings_and_says_why_a_claim_is_left_open() -> None:
     claims = (
@@ -286,6 +292,7 @@ def test_a_simulation_names_faults_and_counts_steps_as_the_terminal_does() -> No
     assert "crashes within a step" in part()["remarks"][1]
 
 
+@pytest.mark.ci
 def test_a_refuted_spec_counts_claims_and_blames_no_true_one() -> None:
     fixed = (ROOT / "examples" / "payment.accord").read_text()
     Path("payment.accord").write_text(fixed.replace("        if order in charged: return\n", ""))

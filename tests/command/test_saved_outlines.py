@@ -4,11 +4,13 @@ from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
 
+import pytest
 from accordant.pipeline.files.saved_outlines import save_outlines
 
 OUTLINE = "    proof:\n        never armed(n.tick)  # fails\n"
 
 
+@pytest.mark.regression
 def test_an_edited_outline_is_kept(tmp_path: Path) -> None:
     claim = SimpleNamespace(name="ends", outline=OUTLINE)
     document: Any = SimpleNamespace(file="queue.accord", eventualities=[claim])

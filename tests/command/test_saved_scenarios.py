@@ -51,6 +51,7 @@ def confirmed_choices() -> list[str]:
     return [choice for step in scenario["execution"]["steps"] for choice in step["choices"]]
 
 
+@pytest.mark.regression
 @pytest.mark.parametrize(("answer", "colour"), [("true", "Blue"), ("false", "Green")])
 def test_answers_and_picks_are_kept(step, answer: str, colour: str) -> None:
     assert "written" in step(GATE, f"knock {answer}", f"leave {colour}", "save mine")
@@ -58,6 +59,7 @@ def test_answers_and_picks_are_kept(step, answer: str, colour: str) -> None:
     assert confirmed_choices() == [f"ask welcome = {answer}", f"pick colour = {colour}"]
 
 
+@pytest.mark.regression
 def test_an_answer_that_leaves_no_trace_is_never_replaced_by_another(step) -> None:
     refused = 0
     for answer in ("true", "false"):
@@ -77,7 +79,7 @@ def test_a_violation_keeps_the_choices_that_it_does_not_need(step) -> None:
     assert confirmed_choices() == ["pick colour = Blue"]
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_path_with_ticks_is_found_again_with_its_times(step) -> None:
     text = (ROOT / "specs" / "timed_lease.accord").read_text()
     step(text, "4", "4", "1950 pass", "1950 pass", "c1 acquire", "claim", "save mine")
@@ -86,6 +88,7 @@ def test_a_path_with_ticks_is_found_again_with_its_times(step) -> None:
     assert "Server: on Claim(3941) from c1" in result.out
 
 
+@pytest.mark.regression
 def test_a_path_that_is_not_found_again_is_not_written(step) -> None:
     """A scenario has one value of a type of which it names none, and this path needs two."""
     text = """\

@@ -68,6 +68,7 @@ def walked(module: Module, plan: Plan) -> Reproduced:
     return Reproduced(violation, schedule, Shrunk(schedule, 1, minimal=True))
 
 
+@pytest.mark.ci
 def test_a_shorter_way_is_found(one: Compiled, plan: Plan) -> None:
     module = load(plan.module)
     known = walked(module, plan)
@@ -84,6 +85,7 @@ def test_constants_that_are_given_stay_and_no_faults_are_added(one: Compiled, pl
         assert shortened(module, one.model, replace(plan, **other), known) is known
 
 
+@pytest.mark.slow
 def test_what_no_seed_got_to_is_found_after_a_long_campaign(one: Compiled, plan: Plan) -> None:
     module, result = load(plan.module), run_campaign(plan)
     assert result.first is None
@@ -93,6 +95,7 @@ def test_what_no_seed_got_to_is_found_after_a_long_campaign(one: Compiled, plan:
     assert (found.violation.name, found.violation.step) == ("nobody_falls", 1)
 
 
+@pytest.mark.ci
 def test_nothing_is_found_where_all_is_right(plan: Plan) -> None:
     text = SPEC.replace("at := Edge", "at := Corner")
     right = compile_source(Source("two_ways.accord", text))

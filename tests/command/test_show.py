@@ -12,12 +12,14 @@ def test_the_model_is_what_is_shown_if_nothing_is_said() -> None:
     assert "one_value" in plain.out
 
 
+@pytest.mark.ci
 def test_the_encoding_is_another_text() -> None:
     encoding = run("show", "--encoding", ROOT / "specs/paxos.accord")
     assert encoding.code == 0
     assert encoding.out != run("show", ROOT / "specs/paxos.accord").out
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("name", "line"),
     [

@@ -8,6 +8,8 @@ import pytest
 
 from tests.command.running import ASSERTING, ASSUMING, run
 
+pytestmark = pytest.mark.ci
+
 GIVEN = """
 protocol Given
 request Go
@@ -40,6 +42,7 @@ def forgetful(work: Path) -> str:
     return "generated/forgetful.py"
 
 
+@pytest.mark.slow
 def test_a_protocol_that_is_right(work: Path) -> None:
     run("build", "once.accord")
     result = run("simulate", "generated/once.py", *FEW, "--nodes", " Store = 2 ,")
@@ -48,6 +51,7 @@ def test_a_protocol_that_is_right(work: Path) -> None:
     assert result.out.endswith("no violation\n")
 
 
+@pytest.mark.slow
 def test_the_steps_of_the_liveness_checks_are_counted(work: Path) -> None:
     """Every run has two steps, the start and the timeout, wherever its stable phase begins."""
     Path("alarm.accord").write_text(ALARM)
@@ -68,6 +72,7 @@ def test_a_request_that_no_node_is_there_for(work: Path) -> None:
     assert (result.code, result.err) == (4, "")
 
 
+@pytest.mark.regression
 def test_a_cluster_that_the_proof_does_not_cover(work: Path) -> None:
     Path("assuming.accord").write_text(ASSUMING)
     assert run("build", "assuming.accord").code == 0
@@ -88,6 +93,7 @@ def test_a_cluster_that_the_proof_does_not_cover(work: Path) -> None:
         )
 
 
+@pytest.mark.slow
 def test_without_checks_neither_spec_nor_verdict_is_needed(work: Path) -> None:
     run("build", "once.accord")
     (work / "once.accord").unlink()
@@ -96,6 +102,7 @@ def test_without_checks_neither_spec_nor_verdict_is_needed(work: Path) -> None:
     assert result.out.endswith("done\n")
 
 
+@pytest.mark.slow
 def test_a_violation_is_saved_and_runs_again(work: Path, forgetful: str) -> None:
     result = run("simulate", forgetful, "--seeds", "20", "--jobs", "1", "--save", "found.json")
     assert result.code == 1
@@ -109,6 +116,7 @@ def test_a_violation_is_saved_and_runs_again(work: Path, forgetful: str) -> None
     assert [violation["kind"] for violation in data["violations"]] == ["property"]
 
 
+@pytest.mark.slow
 def test_a_schedule_that_cannot_be_saved_does_not_hide_the_violation(
     work: Path, forgetful: str
 ) -> None:
@@ -119,7 +127,7 @@ def test_a_schedule_that_cannot_be_saved_does_not_hide_the_violation(
     assert "to replay" not in result.out
 
 
-@pytest.mark.ci
+@pytest.mark.slow(but=["off"])
 @pytest.mark.parametrize("check", ["every", "end", "off"])
 def test_an_assertion_of_the_code_that_fails(work: Path, check: str) -> None:
     Path("asserting.accord").write_text(ASSERTING)
@@ -134,12 +142,14 @@ def test_an_assertion_of_the_code_that_fails(work: Path, check: str) -> None:
     assert "violation: assertion `Store.on_request_put`, step 1: `assert` fails" in again.out
 
 
+@pytest.mark.slow
 def test_a_replay_without_checks_finds_nothing(work: Path, forgetful: str) -> None:
     run("simulate", forgetful, "--seeds", "20", "--jobs", "1", "--save", "found.json")
     result = run("simulate", forgetful, "--replay", "found.json", "--evaluate", "off")
     assert result.code == 0
 
 
+@pytest.mark.slow
 def test_the_same_seeds_give_the_same_result(work: Path, forgetful: str) -> None:
     def data() -> dict[str, object]:
         found = json.loads(run("simulate", forgetful, *FEW, "--json").out)

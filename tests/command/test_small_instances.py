@@ -11,6 +11,8 @@ from accordant.modelcheck.portfolio import Search
 
 from benchmarks.without import without
 
+pytestmark = pytest.mark.slow
+
 CLAIM = """protocol Claim
 request Take
 message Taken

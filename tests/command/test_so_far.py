@@ -51,7 +51,7 @@ def screen(written):
     return "\n".join(lines).strip()
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_ctrl_c_prints_what_is_proved_and_the_failing_step(spec, monkeypatch):
     replace_inference(monkeypatch, KeyboardInterrupt())
     result = run("verify", spec, "--jobs", "1")
@@ -61,7 +61,7 @@ def test_ctrl_c_prints_what_is_proved_and_the_failing_step(spec, monkeypatch):
     assert result.out.endswith("was interrupted; 1 claim not decided\n")
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_quick_says_what_it_left_out_and_uses_the_last_proof(spec, monkeypatch):
     with monkeypatch.context() as patch:
         replace_inference(patch, AssertionError("inference was tried"))

@@ -55,6 +55,7 @@ def stages_of(result):
     return [one["path"][0] for one in result.data["profile"]["stages"] if len(one["path"]) == 1]
 
 
+@pytest.mark.slow
 def test_the_profile_has_the_stages_that_ran_in_their_order(tmp_path):
     result = verify(tmp_path, POSITIVE, profile=True)
     assert result.status == "proved"
@@ -65,6 +66,8 @@ def test_the_profile_has_the_stages_that_ran_in_their_order(tmp_path):
     assert "derived-lemmas" in result.text
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_a_stage_that_overruns_the_limit_leaves_the_report_of_the_earlier_ones(
     tmp_path, monkeypatch
 ):
@@ -85,6 +88,7 @@ def test_an_inference_that_is_cut_off_leaves_the_claim_unknown(tmp_path, monkeyp
     assert result.status == "unknown"
 
 
+@pytest.mark.slow
 def test_a_skipped_stage_does_not_run(tmp_path):
     result = verify(tmp_path, POSITIVE, profile=True, skip=[Stage.DERIVED], quick=True, search=0.1)
     assert result.status == "not inductive"
@@ -92,6 +96,7 @@ def test_a_skipped_stage_does_not_run(tmp_path):
 
 
 @pytest.mark.ci
+@pytest.mark.slow(but=["scenarios"])
 @pytest.mark.parametrize("stage", sorted({*Stage} - {Stage.VERDICTS, Stage.SEARCH}))
 def test_a_bug_is_found_without_any_one_stage(tmp_path, stage):
     assert verify(tmp_path, POSITIVE.replace("n > 0", "n > -2"), skip=[stage]).status == "refuted"
@@ -107,6 +112,9 @@ def obligations(result, status):
     return [one for one in result.data["obligations"] if one["status"] == status]
 
 
+@pytest.mark.regression(only=["0"])
+@pytest.mark.ci
+@pytest.mark.slow(but=["0"])
 @pytest.mark.parametrize("attempts", [0, 1, 3, 6])
 def test_a_selection_that_is_cut_short_shows_no_state(tmp_path, monkeypatch, attempts):
     select, prove = on_demand.OnDemand.select, on_demand.OnDemand._prove
@@ -132,6 +140,8 @@ def test_a_selection_that_is_cut_short_shows_no_state(tmp_path, monkeypatch, att
     assert not obligations(result, "refuted")
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_a_derivation_that_is_cut_short_shows_no_state(tmp_path, monkeypatch):
     slow_while(monkeypatch, "deriving lemmas", 250)
     result = verify(tmp_path, POSITIVE, quick=True, search=0.1)
@@ -139,12 +149,14 @@ def test_a_derivation_that_is_cut_short_shows_no_state(tmp_path, monkeypatch):
     assert not obligations(result, "refuted")
 
 
+@pytest.mark.slow
 def test_a_derivation_that_exceeds_its_work_is_reported(tmp_path, monkeypatch):
     monkeypatch.setattr(selection, "_DERIVATION", 0.0)
     result = verify(tmp_path, POSITIVE, quick=True, search=0.1)
     assert "No lemmas were derived" in result.text
 
 
+@pytest.mark.slow
 def test_the_profile_names_nothing_that_the_spec_lacks(tmp_path):
     result = verify(tmp_path, POSITIVE, profile=True)
     profile = convert(result.data["profile"], Profile)
@@ -154,6 +166,7 @@ def test_the_profile_names_nothing_that_the_spec_lacks(tmp_path):
     assert not re.search(r"derived_|unique |padded |_runs|_lands", text)
 
 
+@pytest.mark.regression
 @pytest.mark.ci
 def test_inference_that_is_cut_short_is_unknown(tmp_path, monkeypatch):
     slow_while(monkeypatch, "inferring invariants: ", 100)
@@ -203,6 +216,7 @@ def test_no_stage_overruns_its_budget(monkeypatch, name):
     assert state.report.status in ("proved", "not inductive", "unknown")
 
 
+@pytest.mark.ci
 def test_a_selection_repeats_no_failure_until_an_edit_affects_it(tmp_path, monkeypatch):
     tried = []
     prove = Light.prove

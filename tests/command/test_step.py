@@ -26,6 +26,7 @@ def step(monkeypatch: pytest.MonkeyPatch) -> object:
     return typed
 
 
+@pytest.mark.ci
 def test_a_path_to_a_violation_is_saved_as_a_scenario(step: object, work: Path) -> None:
     assert callable(step)
     result = step("s1 put(v0)", "s1 crash", "1", "back", "s1 put(v1)", "path", "save lost")
@@ -49,6 +50,7 @@ def test_a_path_to_a_violation_is_saved_as_a_scenario(step: object, work: Path) 
     assert "happens (3 steps)" in run("verify", "forgetful.accord", "--only", "lost").out
 
 
+@pytest.mark.ci
 def test_what_can_not_be_done_changes_nothing(step: object, work: Path) -> None:
     assert callable(step)
     before = (work / "forgetful.accord").read_text()
@@ -73,6 +75,7 @@ def test_what_can_not_be_done_changes_nothing(step: object, work: Path) -> None:
     assert step(size="Shop=1").code == 2
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["paxos", "two_phase_commit", "reliable_broadcast"])
 def test_any_path_is_a_scenario_that_happens(name: str) -> None:
     one: Compiled = compile_file(ROOT / f"specs/{name}.accord")

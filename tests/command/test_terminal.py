@@ -65,6 +65,7 @@ def spec(text):
     return "spec.accord"
 
 
+@pytest.mark.slow
 def test_a_counterexample_has_source_lines_changes_and_the_values_of_the_claim():
     result = run("verify", spec(ELECTION), "--jobs", "1")
     lines = result.out.splitlines()
@@ -84,6 +85,7 @@ def test_a_counterexample_has_source_lines_changes_and_the_values_of_the_claim()
     assert "does not preserve one_leader" in details
 
 
+@pytest.mark.slow
 def test_values_that_the_asserting_step_changes_are_not_given_as_final():
     text = (
         "protocol Count\nrequest Bump\nrole Counter single never crashes:\n"
@@ -94,6 +96,7 @@ def test_values_that_the_asserting_step_changes_are_not_given_as_final():
     assert "  at the end  c1.n = 1 (before the last step); c1.limit = 2\n" in out
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("options", [[], ["--details"]])
 def test_a_lasso_is_marked_among_its_steps(options):
     out = run("verify", spec(REFUSAL), "--jobs", "1", *options).out
@@ -160,7 +163,7 @@ def test_check_only_compiles():
     assert "kpet" in wrong.err
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_simulate_takes_a_spec_and_its_violation_replays():
     result = run("simulate", "forgetful.accord", "--jobs", "1")
     assert result.code == 1
@@ -172,6 +175,7 @@ def test_simulate_takes_a_spec_and_its_violation_replays():
     assert run("simulate", "forgetful.accord", "--spec", "once.accord").code == 2
 
 
+@pytest.mark.slow
 def test_the_page_of_a_simulated_spec_has_a_run_after_its_module_is_removed():
     result = accordant.simulate("once.accord", seeds=2, jobs=1)
     assert [one.title for one in part_of(result).executions] == ["Seed 0"]
@@ -274,6 +278,7 @@ def test_the_verdicts_are_printed_even_if_a_solver_does_not_stop(proofs):
     assert re.search(r"whole +proved\n  not decided dark\n\nunknown: .*\n\Z", out)
 
 
+@pytest.mark.ci
 def test_a_crash_in_a_lasso_shows_the_timer_that_it_disarms():
     text = (
         "protocol Alarm\nrequest Set\nrole Clock:\n"

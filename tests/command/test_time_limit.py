@@ -87,6 +87,13 @@ def test_an_inner_limit_does_not_end_the_outer_work(monkeypatch):
 
 
 @pytest.mark.ci
+@pytest.mark.slow(
+    only=[
+        "modelcheck.liveness.possible.decide-proved",
+        "pipeline.proof.induction.prove_facts-unknown",
+        "pipeline.proof.induction.work_of-unknown",
+    ]
+)
 @pytest.mark.parametrize(
     ("phase", "safety"),
     [
@@ -161,6 +168,8 @@ def specs(spec, monkeypatch):
     return names
 
 
+@pytest.mark.ci
+@pytest.mark.slow(only=["build"])
 @pytest.mark.parametrize("command", ["verify", "build"])
 def test_all_specs_and_phases_share_a_limit_that_is_given(specs, monkeypatch, wait, command):
     takes(monkeypatch, wait, frontend, "compile_file", 1000)
@@ -169,6 +178,8 @@ def test_all_specs_and_phases_share_a_limit_that_is_given(specs, monkeypatch, wa
     assert [round(seconds, -3) for seconds in left] == [8000, 5000]
 
 
+@pytest.mark.ci
+@pytest.mark.slow(only=["build"])
 @pytest.mark.parametrize("command", ["verify", "build"])
 def test_each_spec_has_the_default_limit_for_all_of_its_phases(specs, monkeypatch, wait, command):
     takes(monkeypatch, wait, frontend, "compile_file", 100)
@@ -177,6 +188,7 @@ def test_each_spec_has_the_default_limit_for_all_of_its_phases(specs, monkeypatc
     assert [round(seconds, -2) for seconds in left] == [200, 200]
 
 
+@pytest.mark.slow
 def test_no_module_is_written_if_the_time_runs_out_for_one(specs, monkeypatch, wait, capsys):
     # The clock jumps past the usual grace, so the watchdog would race with the cached proof.
     monkeypatch.setattr(deadline, "GRACE", 100_000)
@@ -194,6 +206,8 @@ def test_no_module_is_written_if_the_time_runs_out_for_one(specs, monkeypatch, w
     assert not Path("generated").exists()
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("function", "doing"),
     [("certify", "checking the proof"), ("interpret", "running the interpreter")],
@@ -209,6 +223,7 @@ def test_an_interrupted_check_passes_nothing(specs, monkeypatch, capsys, functio
     assert not Path("proof").exists()
 
 
+@pytest.mark.ci
 def test_a_module_that_is_not_generated_in_time_is_refused(specs, monkeypatch, capsys):
     hang_in(monkeypatch, "pipeline.build.emit")
     assert main(["build", specs[0], "--jobs", "1"]) == 2
@@ -216,6 +231,8 @@ def test_a_module_that_is_not_generated_in_time_is_refused(specs, monkeypatch, c
     assert not Path("generated/first.py").exists()
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_a_build_whose_proof_checker_runs_out_of_time_does_not_pass(specs, monkeypatch):
     monkeypatch.setattr(independent_checks, "_SHARE", 0)
     result = accordant.build(specs[0], jobs=1)
@@ -227,6 +244,7 @@ def test_a_build_whose_proof_checker_runs_out_of_time_does_not_pass(specs, monke
     assert "the time limit was reached before the proof was rechecked" in result.junit()
 
 
+@pytest.mark.ci
 def test_a_process_that_cannot_be_interrupted_ends(spec):
     program = """
 import time

@@ -43,6 +43,7 @@ def tried(*arguments: str, spec: str = PAIRS) -> tuple[int, dict[str, dict]]:
     return result.code, {one["name"]: one for one in (*document["lemmas"], *document["claims"])}
 
 
+@pytest.mark.ci
 def test_a_lemma_that_closes_the_claim_passes() -> None:
     code, found = tried("Node.a = Node.b")
     assert (code, found["lemma_1"]["status"]) == (0, "proved")
@@ -58,14 +59,15 @@ def test_a_false_lemma_has_its_run_and_proves_nothing() -> None:
     assert found["weak"]["step"]["step"]["action"] == "Node.on_request_go"
 
 
-@pytest.mark.slow
+@pytest.mark.ci
 def test_a_claim_that_rests_on_an_unproved_lemma_is_not_proved() -> None:
     code, found = tried("hope: Node.a = Node.b and Node.a != 1000001")
     assert (code, found["hope"]["status"]) == (1, "not inductive")
     assert (found["together"]["status"], found["together"]["waits_for"]) == ("unknown", ["hope"])
 
 
-@pytest.mark.slow
+@pytest.mark.ci
+@pytest.mark.slow(only=["*role Other*"])
 @pytest.mark.parametrize(
     "addition",
     [
@@ -98,6 +100,7 @@ def test_a_file_has_invariants_and_facts() -> None:
     assert found["one"]["status"] != "proved"
 
 
+@pytest.mark.ci
 def test_a_file_may_have_definitions() -> None:
     Path("lemmas").write_text("definition same(x: int, y: int):\n    x = y\nboth: same(1, 1)\n")
     _, found = tried("--file", "lemmas", spec=PAIRS)

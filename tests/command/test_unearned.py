@@ -169,7 +169,8 @@ REFUTED = {
 }
 
 
-@pytest.mark.default_cases("a large least value", "the third value", "two parameters")
+@pytest.mark.regression
+@pytest.mark.ci
 @pytest.mark.parametrize("name", REFUTED)
 def test_a_wrong_liveness_property_is_refuted_with_a_cold_and_a_warm_cache(name):
     for _ in range(2):
@@ -193,6 +194,7 @@ UNKNOWN = {
 }
 
 
+@pytest.mark.regression
 @pytest.mark.ci
 @pytest.mark.parametrize("name", UNKNOWN)
 def test_what_could_not_fail_is_unknown_with_a_next_command(name, within_thresholds):
@@ -207,6 +209,7 @@ def test_what_could_not_fail_is_unknown_with_a_next_command(name, within_thresho
         assert run(*shlex.split(claim["next"])[1:]).code in (0, 1)
 
 
+@pytest.mark.slow
 def test_the_next_command_finds_the_bug(within_thresholds):
     _, claim = claim_of(ONLY_WITH_FOUR)
     assert f"next: {claim['next']}\n" in run("verify", "spec.accord").out
@@ -219,6 +222,7 @@ HOLDS = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", HOLDS)
 def test_a_right_liveness_property_holds(name):
     code, claim = claim_of(HOLDS[name])
@@ -235,6 +239,7 @@ def test_a_right_spec_with_a_dead_handler_passes_only_in_a_chosen_instance():
     assert (code, claim["status"]) == (0, "holds"), claim["reason"]
 
 
+@pytest.mark.slow
 def test_sizes_are_part_of_every_cache_key():
     text = PARAMETER + "safety sane: Node.done implies n = 1\n"  # so that the report is stored
     for size, code in [("n=1", 0), ("n=7", 1), ("", 1), ("n=1", 0)] * 2:
@@ -259,6 +264,7 @@ def test_a_wrong_size_is_invalid_input(command, size, message):
     assert message in told.err
 
 
+@pytest.mark.slow
 def test_each_spec_takes_the_sizes_that_it_has():
     Path("other.accord").write_text(
         ONE_STEP.replace("Node", "Peer") + FINISHES.replace("Node", "Peer")
@@ -268,6 +274,7 @@ def test_each_spec_takes_the_sizes_that_it_has():
     assert "with 4 Peer" in told.out
 
 
+@pytest.mark.slow
 def test_build_writes_no_module_and_names_what_is_open(within_thresholds):
     path = written(ONLY_WITH_FOUR + "safety few: forall n: Node: n.done implies total Node < 4\n")
     told = run("build", path)
@@ -287,6 +294,8 @@ RESENT = LOSS.replace(
 )
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("text", "warned"),
     [
@@ -307,7 +316,7 @@ def test_possible_warns_where_lost_messages_block_it(text, warned):
     assert ("warning" in run("verify", "spec.accord").out.splitlines()[-1]) == warned
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.parametrize(("name", "warned"), [("prevote_broken", True), ("prevote_fixed", False)])
 def test_an_election_that_one_lost_message_blocks(name, warned):
     text = re.split(r"\n(?:eventually|possible) ", spec(name))[0] + (
@@ -319,6 +328,7 @@ def test_an_election_that_one_lost_message_blocks(name, warned):
     assert (claim["status"], claim["warning"] is not None) == ("holds", warned)
 
 
+@pytest.mark.ci
 def test_an_undecided_possible_names_the_suspect_steps():
     code, claim = claim_of(spec("possible_unknown"))
     assert code == 3
@@ -326,11 +336,14 @@ def test_an_undecided_possible_names_the_suspect_steps():
     assert "another Term" in claim["reason"]
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_a_message_that_arrives_a_round_late_is_not_called_lost():
     code, claim = claim_of(spec("false_lost_note"))
     assert (code, claim["excluded_by"]) == (1, [])
 
 
+@pytest.mark.regression
 @pytest.mark.ci
 def test_linearizability_with_a_single_node_is_no_pass(within_thresholds):
     path = ROOT / "tests/features/linearizability/specs/abd_without_write_back.accord"
@@ -339,12 +352,16 @@ def test_linearizability_with_a_single_node_is_no_pass(within_thresholds):
     assert "only one number of nodes" in result.text
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_explore_varies_parameters():
     path = written(PARAMETER.replace("n = 1:", "n > 1:") + "safety idle: not Node.done\n")
     assert run("explore", path).code == 1
     assert run("explore", path, "--size=n=1").code == 0
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_explore_does_not_pass_what_it_could_not_violate():
     path = written(ONE_STEP + "safety one: forall a, b: Node: a.done and b.done implies a = b\n")
     told = run("explore", path, "--size=Node=1")
@@ -374,16 +391,23 @@ eventually ends: true leads to Biller.done
 """
 
 
+@pytest.mark.regression(but=["count < 365"])
+@pytest.mark.ci
+@pytest.mark.slow(only=["count < 365"])
 @pytest.mark.parametrize("test", ["count < 30", "count < 365", "count % 7 != 0", "count // 7 < 2"])
 def test_a_parameter_takes_the_values_at_which_a_test_changes(test):
     code, claim = claim_of(REMINDS.replace("REARMS", test))
     assert (code, claim["status"]) == (1, "refuted")
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_a_counter_reaches_a_large_parameter():
     assert claim_of(REMINDS.replace("REARMS", "true"), "--size=limit=100")[0] == 0
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_advice_keeps_the_sizes_that_were_given():
     path = written(REMINDS.replace("REARMS", "count < 5000"))
     for command in ("verify", "build"):
@@ -426,6 +450,8 @@ BEYOND = {
 }
 
 
+@pytest.mark.regression
+@pytest.mark.ci(only=["input-*"])
 @pytest.mark.parametrize(
     "claim", ["possible e: not N.waits", "eventually e: N.waits leads to not N.waits"]
 )
@@ -439,6 +465,7 @@ def test_instances_reach_the_thresholds_of_the_spec(name, claim):
     assert claim_of(f"{text}{claim}\n")[0] == 1
 
 
+@pytest.mark.regression
 @pytest.mark.ci
 def test_linearizability_needs_an_answer_to_each_request(within_thresholds):
     told = run("verify", str(SPECS / "reads_need_four.accord"))

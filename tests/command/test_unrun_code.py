@@ -93,7 +93,7 @@ FALSE_CLAIMS = {
 }
 
 
-@pytest.mark.ci_cases("set", "branch", "limit", "shared procedure")
+@pytest.mark.slow
 @pytest.mark.parametrize("edits", FALSE_CLAIMS.values(), ids=FALSE_CLAIMS)
 def test_a_claim_is_refuted_where_its_rare_code_runs(edits):
     code, verdict = claim_of(edited(FORUM, *edits))
@@ -125,6 +125,7 @@ def test_a_handler_that_nothing_reaches_leaves_the_claim_unknown():
     assert (told.code, "warning: Forum.on_request_hide" in told.out) == (0, True)
 
 
+@pytest.mark.slow
 def test_a_branch_that_nothing_reaches_is_named():
     code, verdict = claim_of(edited(FORUM, AS_BRANCH, *HUGE))
     assert code == 0
@@ -132,6 +133,7 @@ def test_a_branch_that_nothing_reaches_is_named():
     assert "`len(users) > 500` (line 17) was never true" in warning
 
 
+@pytest.mark.slow
 def test_explicit_sizes_pass_and_name_the_size_that_is_needed():
     for count, words in (5, "that needs"), (15, "it may need"):  # the search reaches only the first
         code, verdict = claim_of(edited(FORUM, (">= 5", f">= {count}")), "--size", "User=2")
@@ -157,6 +159,7 @@ HARMLESS = {
 }
 
 
+@pytest.mark.slow(but=["by an invariant", "dead branch"])
 @pytest.mark.parametrize("edits", HARMLESS.values(), ids=HARMLESS)
 def test_code_that_cannot_break_the_claim_causes_no_warning(edits):
     code, verdict = claim_of(edited(FORUM, *edits))

@@ -34,6 +34,8 @@ def verified(text, *arguments):
     return result.code, json.loads(result.out)[0]
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 @pytest.mark.parametrize("only", [(), ("--only", "one"), ("--only", "Node.on_request_go")])
 def test_contradictory_assumptions_are_vacuous(only):
     code, report = verified(CONTRA.read_text(), *only)
@@ -41,6 +43,8 @@ def test_contradictory_assumptions_are_vacuous(only):
     assert [finding["kind"] for finding in report["findings"]] == ["no_initial_state"]
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_the_other_commands_refuse_a_vacuous_spec():
     assert run("infer", CONTRA).code == 3
     assert run("build", CONTRA).code == 2
@@ -49,12 +53,15 @@ def test_the_other_commands_refuse_a_vacuous_spec():
     assert "initial state" in Path("out.xml").read_text()
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_the_editor_shows_vacuity():
     _, report = verified(CONTRA.read_text())
     assert whole(report).startswith("vacuous: there is no initial state")
     assert verdicts(report)["one"].title == "proved, but see the first line"
 
 
+@pytest.mark.regression
 @pytest.mark.ci
 def test_one_selected_pytest_item_fails_on_a_vacuous_spec():
     Path("contra.accord").write_text(CONTRA.read_text())
@@ -75,6 +82,9 @@ def test_a_vacuity_check_that_runs_out_of_time_is_no_pass(monkeypatch):
     assert (code, report["status"]) == (3, "unknown")
 
 
+@pytest.mark.regression(only=["only1"])
+@pytest.mark.ci
+@pytest.mark.slow(but=["only1"])
 @pytest.mark.parametrize("only", [(), ("--only", "whole")])
 def test_an_unreachable_handler_refutes_nothing(only):
     code, report = verified(DEAD, *only)
@@ -83,6 +93,8 @@ def test_an_unreachable_handler_refutes_nothing(only):
     assert "nothing is refuted, but Door.on_request_ring of Alarm can never run" in last
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_a_property_that_was_not_selected_excludes_no_handler():
     code, report = verified(DEAD + "invariant trivial: true\n", "--only", "trivial")
     assert (code, report["findings"]) == (0, [])
@@ -110,6 +122,7 @@ def test_a_wrong_mark_is_refuted_by_an_execution():
     assert "unreachable at line 10" in run("simulate", "generated/alarm.py", "--jobs", "1").out
 
 
+@pytest.mark.slow
 def test_a_mark_in_a_branch_does_not_cover_the_handler():
     text = DEAD.replace("closed := false", "if closed: unreachable")
     assert verified(text)[1]["status"] == "unreachable handler"

@@ -49,6 +49,7 @@ def findings(path, spec, *previous):
 # --- the command ---------------------------------------------------------------------------------
 
 
+@pytest.mark.ci
 def test_a_built_module_is_validated(once):
     result = run("validate", once)
     assert (result.code, result.err) == (0, "")
@@ -56,6 +57,7 @@ def test_a_built_module_is_validated(once):
     assert "trusted: the spec's translation to the model;" in result.out
 
 
+@pytest.mark.slow
 def test_a_harmless_edit_passes(once):
     edit(once, GUARD, f"        # checked first\n{GUARD.replace('is not None', 'is not NOTHING')}")
     edit(once, "is not NOTHING", "is not None or False")
@@ -69,6 +71,7 @@ def test_a_harmless_edit_passes(once):
     assert run("validate", once).code == 0
 
 
+@pytest.mark.ci
 def test_a_difference_is_shown_with_its_input_and_both_results(once):
     edit(once, GUARD, "")
     result = run("validate", once, "--junit", "junit.xml", "--sarif", "log.sarif")
@@ -86,6 +89,7 @@ def test_a_difference_is_shown_with_its_input_and_both_results(once):
     assert found["ruleId"] == "validation"
 
 
+@pytest.mark.ci
 def test_json_has_the_documented_keys(once):
     edit(once, GUARD, "")
     (report,) = json.loads(run("validate", "--json", once).out)
@@ -96,6 +100,15 @@ def test_json_has_the_documented_keys(once):
     assert set(check["difference"]) == {"setting", "state", "event", "code", "model"}
 
 
+@pytest.mark.ci
+@pytest.mark.slow(
+    only=[
+        "    def step(-*",
+        "*frozenset*",
+        "*return None*",
+        'class Store:-open("imported", "w").close()\\n\\n\\nclass Store:',
+    ]
+)
 @pytest.mark.parametrize(
     ("old", "new"),
     [
@@ -115,6 +128,7 @@ def test_code_outside_the_subset_is_unknown_and_never_run(once, old, new):
     assert not Path("imported").exists()
 
 
+@pytest.mark.ci
 def test_the_worst_of_several_modules_decides(once):
     run("build", "--unproved", "weak.accord")
     Path("generated/__init__.py").write_text('"""Modules."""\n')
@@ -125,6 +139,7 @@ def test_the_worst_of_several_modules_decides(once):
     assert run("validate", "generated/__init__.py").code == 2
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "encode",
     [
@@ -172,6 +187,7 @@ def test_a_path_that_is_no_module(path, message):
     assert (result.code, message in result.err) == (2, True)
 
 
+@pytest.mark.ci
 def test_a_spec_that_has_moved_or_changed(once):
     Path("once.accord").rename("moved.accord")
     result = run("validate", once)
@@ -183,6 +199,7 @@ def test_a_spec_that_has_moved_or_changed(once):
     assert run("validate", once).code == 0
 
 
+@pytest.mark.ci
 def test_the_api(once):
     events = []
     result = accordant.validate(once, cache=False, progress=events.append)
@@ -196,6 +213,7 @@ def test_the_api(once):
         accordant.validate(once, timeout=0)
 
 
+@pytest.mark.slow
 def test_a_bundled_module_by_its_name():
     assert accordant.validate("pn_counter").status == "validated"
 
@@ -203,6 +221,8 @@ def test_a_bundled_module_by_its_name():
 # --- the parts that the validator does not read --------------------------------------------------
 
 
+@pytest.mark.ci
+@pytest.mark.slow(but=["*-`SENDS` is edited"])
 @pytest.mark.parametrize(
     ("old", "new", "reason"),
     [
@@ -224,6 +244,7 @@ def test_an_edit_of_an_unread_part_is_not_validated(once, old, new, reason):
     assert f":{line}: {unread_parts.NAME}: unsupported: {reason}, and not covered" in result.out
 
 
+@pytest.mark.ci
 def test_a_missing_table(once):
     edit(once, "NEVER_CRASHES: Final[frozenset[str]] = frozenset()", "")
     assert findings(once, Path("once.accord")) == [
@@ -231,6 +252,7 @@ def test_a_missing_table(once):
     ]
 
 
+@pytest.mark.ci
 def test_a_function_that_the_cluster_uses_is_compared(work):
     text = ONCE.replace("role Store:", "const keepers: set Store\n\nrole Store:")
     Path("once.accord").write_text(text)
@@ -253,6 +275,7 @@ def test_all_optional_tables_are_known():
     assert optional <= set(unread_parts.OPTIONAL)
 
 
+@pytest.mark.ci
 def test_upgrade_code_is_compared_if_the_earlier_spec_is_known():
     old, new, module = Path("once.accord"), Path("new.accord"), Path("generated/new.py")
     new.write_text(
@@ -291,6 +314,7 @@ def answering(monkeypatch, answer):
     return sources
 
 
+@pytest.mark.slow
 def test_the_header_and_the_report_state_the_result():
     result = accordant.build("once.accord")
     assert result.validated
@@ -312,6 +336,7 @@ def test_an_unproved_module_is_not_validated(monkeypatch):
     assert header().endswith("Validated: NO (built with --unproved).")
 
 
+@pytest.mark.slow
 def test_an_undecided_handler_is_named_and_the_module_is_built(monkeypatch, work):
     def answer(source, _):
         line = source[: source.index("def on_request_put")].count("\n") + 1
@@ -330,6 +355,7 @@ def test_an_undecided_handler_is_named_and_the_module_is_built(monkeypatch, work
     assert run("validate", MODULE).code == 3
 
 
+@pytest.mark.ci
 def test_a_miscompiled_module_is_not_written(monkeypatch):
     emit = building.emit
 
@@ -347,6 +373,7 @@ def test_a_miscompiled_module_is_not_written(monkeypatch):
     assert place in run("validate", MODULE).out
 
 
+@pytest.mark.ci
 def test_a_bug_in_the_validator_does_not_withhold_the_module(monkeypatch):
     monkeypatch.delenv("ACCORDANT_DEBUG", raising=False)
     answering(monkeypatch, lambda *_: 1 / 0)
@@ -359,6 +386,7 @@ def test_a_bug_in_the_validator_does_not_withhold_the_module(monkeypatch):
     assert last.endswith("not validated: generated/once.py, generated/twin.py")
 
 
+@pytest.mark.slow
 def test_a_time_limit_is_stated_and_never_cached(monkeypatch, work):
     def late(*_):
         now = time.monotonic
@@ -393,7 +421,7 @@ def test_no_time_is_unknown(once):
     assert (result.code, "raise it with --timeout" in result.out) == (3, True)
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_results_are_cached_for_the_same_code_and_spec(monkeypatch, work):
     monkeypatch.setenv("ACCORDANT_CACHE", str(work / "cache"))
     sources = answering(monkeypatch, lambda *_: (Check("Store", "recovery", "validated"),))
@@ -414,6 +442,7 @@ def test_results_are_cached_for_the_same_code_and_spec(monkeypatch, work):
     assert len(sources) == 5
 
 
+@pytest.mark.slow
 def test_a_cached_difference_is_reported_like_a_new_one(once, work):
     edit(once, GUARD, "")
     first = run("validate", once, "--cache", work / "cache")

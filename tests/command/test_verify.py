@@ -29,6 +29,8 @@ from tests.command.test_time_limit import hang_in
 SPECS = Path(__file__).parent / "specs"
 
 
+@pytest.mark.ci
+@pytest.mark.slow(but=["*-0", "files4-1"])
 @pytest.mark.parametrize(
     ("files", "code"),
     [
@@ -56,6 +58,7 @@ def test_a_mistake_in_one_file_is_told_before_anything_is_proved(work: Path) -> 
     assert "error[E101]" in result.err
 
 
+@pytest.mark.ci
 def test_a_refutation_shows_an_execution() -> None:
     result = run("verify", "forgetful.accord")
     assert "one_value is violated by this execution" in result.out
@@ -65,6 +68,7 @@ def test_a_refutation_shows_an_execution() -> None:
     assert "after\n  * s1.kept = none  (was some v0)" in details
 
 
+@pytest.mark.ci
 def test_the_search_for_an_execution_takes_as_long_as_it_may() -> None:
     result = run("verify", "forgetful.accord", "--search", "0.000001", "--no-infer")
     assert result.code == 1
@@ -72,6 +76,7 @@ def test_the_search_for_an_execution_takes_as_long_as_it_may() -> None:
     assert "No violation was found: nothing was searched within the time limit" in result.out
 
 
+@pytest.mark.ci
 def test_out_of_time_is_unknown_and_never_proved(monkeypatch: pytest.MonkeyPatch) -> None:
     hang_in(monkeypatch, "pipeline.proof.induction.solve")
     result = run(
@@ -96,6 +101,8 @@ def test_what_is_named_and_leans_on_nothing_is_proved_alone() -> None:
     assert {obligation["name"] for obligation in report["obligations"]} == {"what_is_told_is_kept"}
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_what_leans_on_something_false_is_not_proved(work: Path) -> None:
     """The invariant says more than is so; without it the property is not inductive."""
     (work / "leaning.accord").write_text(ONCE.replace("    durable kept", "    kept"))
@@ -130,6 +137,8 @@ role Node:
     assert run("verify", "fact.accord").out.splitlines()[-1].startswith(f"{status}: Fact")
 
 
+@pytest.mark.ci
+@pytest.mark.slow(only=["*forall n*", "more4-0-as expected"])
 @pytest.mark.parametrize(
     ("more", "code", "status"),
     [
@@ -183,6 +192,7 @@ def test_a_verdict_says_on_what_it_rests() -> None:
     assert all(f"\n- ring.accord:{line}: " in assumed for line in (29, 33, 37))
 
 
+@pytest.mark.regression
 @pytest.mark.ci
 def test_delays_that_contradict_what_is_assumed(work: Path) -> None:
     wrong = SPECS / "jobs_wrong_delays.accord"
@@ -202,6 +212,7 @@ def test_delays_that_contradict_what_is_assumed(work: Path) -> None:
     assert run("verify", "right.accord").code == 0
 
 
+@pytest.mark.slow
 def test_an_execution_comes_with_its_constants() -> None:
     result = run("verify", SPECS / "const_hidden.accord", "--save-executions", "found")
     assert result.code == 1
@@ -215,6 +226,7 @@ def test_an_execution_comes_with_its_constants() -> None:
     assert constants["n1"]["boss"] == "n2"
 
 
+@pytest.mark.slow
 def test_a_protocol_that_uses_up_its_ordered_values() -> None:
     result = run("verify", SPECS / "lamport_tcp.accord", "--jobs", "1")
     assert result.code == 1
@@ -261,6 +273,7 @@ safety never_set: forall n: Node: not n.flag
 """
 
 
+@pytest.mark.ci
 def test_the_short_report_has_only_the_facts_that_are_written_or_fail() -> None:
     Path("q.accord").write_text(QUORUMS)
     short = run("verify", "q.accord", "--jobs", "1").out
@@ -341,6 +354,7 @@ def counts(*options: str) -> str:
     return next(line for line in result.out.splitlines() if "obligations: " in line).strip()
 
 
+@pytest.mark.ci
 def test_the_second_run_is_answered_from_the_cache(
     work: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -360,6 +374,7 @@ def test_a_stored_report_says_that_its_time_is_an_earlier_one(work, monkeypatch)
     assert run("verify", "once.accord").out == f"{verdict}(cached; took {seconds}"
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("place", ["file", "file/below", "read-only"])
 def test_a_cache_that_cannot_be_written_changes_no_verdict(
     work: Path, monkeypatch: pytest.MonkeyPatch, place: str
@@ -380,12 +395,14 @@ def test_a_cache_in_the_present_directory_is_not_believed(
     assert not (work / ".accordant").exists()
 
 
+@pytest.mark.ci
 def test_an_option_names_the_cache(work: Path) -> None:
     for cache in (work / "one", work / "two"):
         assert run("verify", "once.accord", "--cache", cache).code == 0
         assert cache.is_dir()
 
 
+@pytest.mark.ci
 def test_a_spoilt_cache_is_no_proof(work: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("ACCORDANT_CACHE", str(work / "cache"))
     counts()
@@ -397,6 +414,7 @@ def test_a_spoilt_cache_is_no_proof(work: Path, monkeypatch: pytest.MonkeyPatch)
 # --- executions for the generated code -----------------------------------------------------------
 
 
+@pytest.mark.ci
 def test_an_execution_is_saved_and_replays_on_the_generated_code(work: Path) -> None:
     result = run("verify", "forgetful.accord", "--save-executions", "found")
     assert result.code == 1
@@ -412,6 +430,7 @@ def test_an_execution_is_saved_and_replays_on_the_generated_code(work: Path) -> 
     assert "violation: property `one_value`" in replayed.out
 
 
+@pytest.mark.ci
 def test_an_execution_to_an_assertion_that_fails(work: Path) -> None:
     (work / "asserting.accord").write_text(ASSERTING)
     result = run("verify", "asserting.accord", "--save-executions", "found")
@@ -423,6 +442,9 @@ def test_an_execution_to_an_assertion_that_fails(work: Path) -> None:
     assert "violation: assertion" in again.out
 
 
+@pytest.mark.regression(only=["Job-job-w.took = Late"])
+@pytest.mark.ci
+@pytest.mark.slow(but=["Job-job-w.took = Late"])
 @pytest.mark.parametrize(
     ("type_", "value", "broken"),
     [
@@ -456,6 +478,7 @@ safety never_late: forall w: Worker: not ({broken})
     assert not Path("found").exists()
 
 
+@pytest.mark.ci
 def test_executions_that_cannot_be_saved(work: Path) -> None:
     (work / "file").write_text("")
     result = run("verify", "forgetful.accord", "--save-executions", "file")
@@ -487,6 +510,7 @@ scenario goes:
 """
 
 
+@pytest.mark.ci
 def test_each_execution_is_told_once(work: Path) -> None:
     (work / "broken.accord").write_text(BROKEN)
     short = run("verify", "broken.accord", "--jobs", "1").out
@@ -510,6 +534,7 @@ def test_a_fact_is_asked_for_where_no_invariant_helps() -> None:
     assert "needs another invariant" not in told
 
 
+@pytest.mark.ci
 def test_a_note_does_not_stand_inside_the_report_in_a_shared_file(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

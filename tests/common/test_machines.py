@@ -31,6 +31,8 @@ from tests.common.jobs import begin
 from tests.processes import started
 from tests.prove.test_solve import work_of_file
 
+pytestmark = pytest.mark.ci
+
 OPTIONS = {"host": "127.0.0.1", "dashboard_address": "127.0.0.1:0", "silence_logs": 50}
 
 
@@ -121,6 +123,7 @@ def refused(host: str, port: int) -> str:
     return result.err
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("work")
 def test_workers_that_are_not_like_this_program(
     cluster: Any, monkeypatch: pytest.MonkeyPatch
@@ -141,6 +144,7 @@ main()
 """A worker in whose Python there is no Accordant."""
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("work")
 def test_a_cluster_without_workers_and_workers_without_accordant() -> None:
     with LocalCluster(n_workers=0, processes=True, **OPTIONS) as cluster:

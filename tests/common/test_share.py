@@ -20,6 +20,7 @@ def squares(pool: Processes, numbers: list[int]) -> dict[int, int | Lost]:
     return {p.content: a if isinstance(a, Lost) else a[0] for p, a in answers}
 
 
+@pytest.mark.ci
 def test_every_piece_is_answered_and_a_process_that_ends_is_replaced() -> None:
     assert squares(Processes(2), [3, -1, 4, 200, 5]) == {
         3: 9,
@@ -30,6 +31,7 @@ def test_every_piece_is_answered_and_a_process_that_ends_is_replaced() -> None:
     }
 
 
+@pytest.mark.ci
 def test_halves_hash_differently() -> None:
     pieces = [Piece(number, number % 2) for number in (1, 1, 1, 0, 0, 0)]
     for size in (1, 2):
@@ -41,6 +43,7 @@ def test_halves_hash_differently() -> None:
         }
 
 
+@pytest.mark.ci
 def test_who_makes_pieces_can_stop_at_an_answer() -> None:
     seen: list[int] = []
 

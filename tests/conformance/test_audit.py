@@ -182,6 +182,7 @@ def test_values_that_no_search_can_list_make_a_claim_unknown():
         assert (verdict.status, reason in verdict.reason) == ("unknown", True), verdict
 
 
+@pytest.mark.ci
 def test_a_large_counter_and_a_wide_map_cost_only_their_rows():
     """Either would take hours if all values, or all pairs of keys, were tried."""
     model, module, cluster = compiled([CLAIMS[4], "forall v: Version: v > Db.last or v in Db.used"])

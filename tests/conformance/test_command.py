@@ -86,6 +86,7 @@ def test_a_node_whose_file_is_cut_may_have_gone_on() -> None:
         assert run("check-trace", "shop.log", "depot.log", "--spec", "orders.accord").code == code
 
 
+@pytest.mark.slow
 def test_a_deviation_is_located_in_each_format() -> None:
     result = check("\nnoise\n" + lines([*EVENTS, *EVENTS[2:4]]), "--json", "--sarif", "a.sarif")
     assert_valid(json.loads(result.out))
@@ -95,6 +96,8 @@ def test_a_deviation_is_located_in_each_format() -> None:
     assert "a.log:16" in Path("a.html").read_text()
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_all_objects_of_a_line_are_read() -> None:
     assert check(json.dumps(EVENTS)).code == 0
     assert check(json.dumps([*EVENTS, *EVENTS[2:4]])).code == 1
@@ -142,7 +145,7 @@ def test_bad_input(content: str | bytes, options: str, message: str) -> None:
     assert message in result.err
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_mapped_last_line_that_may_be_cut_is_not_rejected() -> None:
     Path("m.py").write_text(
         "def f(line, path):\n"
@@ -176,6 +179,7 @@ def test_a_map_function_can_take_the_path() -> None:
     assert "Warehouse: depot" in result.out
 
 
+@pytest.mark.slow
 def test_events_can_be_given_in_python() -> None:
     events = [{"node": "depot", "event": "Shipped", "order": "a"}] * 2
     result = accordant.check_log(events, spec="orders.accord", nodes={"Shop": ["shop"]})

@@ -48,7 +48,7 @@ def test_the_page_on_recorded_logs(tmp_path: Path, monkeypatch: pytest.MonkeyPat
     assert "`worthy and (voted is none or voted = some candidate)` is false" in printed
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_member_that_is_killed_before_it_syncs() -> None:
     logs = RECORDED.with_name("killed")
     assert check(logs, unsynced=()).line[1] == 24
@@ -61,8 +61,9 @@ def test_there_are_fourteen_bugs() -> None:
     assert len(BUGS) == 14
 
 
+@pytest.mark.ci
+@pytest.mark.slow(but=["higher_term_not_adopted"])
 @pytest.mark.parametrize("name", BUGS)
-@pytest.mark.default_cases("leader_without_a_majority", "vote_counted_but_never_cast")
 def test_a_planted_bug_is_rejected_at_its_line(name: str, tmp_path: Path) -> None:
     logs = Logs(RECORDED)
     file, index = BUGS[name](logs)
@@ -71,7 +72,7 @@ def test_a_planted_bug_is_rejected_at_its_line(name: str, tmp_path: Path) -> Non
     assert (result.status, result.line) == ("deviates", (str(tmp_path / file), index + 1))
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_logs_that_begin_in_mid_run(tmp_path: Path) -> None:
     """Each file loses its lines up to term 14, and then a member votes twice."""
     logs = Logs(RECORDED)
@@ -87,6 +88,7 @@ def test_logs_that_begin_in_mid_run(tmp_path: Path) -> None:
     assert (result.status, result.line) == ("deviates", (str(tmp_path / "m1.log"), index + 1))
 
 
+@pytest.mark.slow
 def test_hidden_deliveries() -> None:
     """No line shows a heartbeat, and some members learn a term only from one."""
     result = accordant.check_log(RECORDED.with_name("hidden.jsonl"), spec=OPTIONS["spec"])

@@ -83,6 +83,7 @@ DEBIT = {"node": "bank", "event": "Debit", "from": "web", "id": "a", "amount": 2
 REPLY = {"node": "bank", "event": "Result", "to": "web", "id": "a", "ok": True, "left": 8}
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("change", "difference"),
     [
@@ -100,11 +101,13 @@ def test_the_fields_that_differ_are_named(check, change: dict, difference: str) 
     assert found.detail.endswith(f"<events>:2 has this effect with other values: {difference}")
 
 
+@pytest.mark.ci
 def test_a_missing_effect_is_still_called_missing(check) -> None:
     found = check([pay("a", 2), DEBIT, DEBIT, REPLY])
     assert found.detail.endswith("has effects that bank must log first")
 
 
+@pytest.mark.slow
 def test_the_state_has_the_maps_that_the_handler_reads(check) -> None:
     log = [pay("a", 20), result("a", False, 10), output("Declined", "a"), pay("b", 1)]
     log += [pay("c", 30), result("c", False, 10), output("Paid", "c")]
@@ -128,6 +131,7 @@ def test_the_state_has_variables_of_every_shape(check) -> None:
     assert found.data["advice"] == []
 
 
+@pytest.mark.slow
 def test_a_rejection_advises_on_guessed_sizes(check) -> None:
     log = [pay("a", 1), result("a", True, 4)]
     found = check(log, search=2000)
@@ -138,6 +142,7 @@ def test_a_rejection_advises_on_guessed_sizes(check) -> None:
     assert not any("--nodes" in text for text in check(log, nodes="Shop=1").data["advice"])
 
 
+@pytest.mark.slow
 def test_an_unknown_names_the_events_that_decide_it(check) -> None:
     log = [pay("a", 20), output("Declined", "a"), pay("b", 30), output("Paid", "b")]
     found = check(log, nodes="Shop=2", search=100)

@@ -22,6 +22,8 @@ def rotate(names, seconds, stamp=""):
         os.utime(path, (10**9 + seconds * n,) * 2)
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("names", "seconds", "stamp", "warns"),
     [
@@ -54,6 +56,8 @@ def test_other_numbers_and_dates_do_not_reverse_the_files(fields):
     assert check().status == "conforms"
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_a_deviation_names_an_order_that_no_time_confirms():
     rotate(LOG4J, 0)
     result = check()

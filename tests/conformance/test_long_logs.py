@@ -101,8 +101,7 @@ def most_objects(monkeypatch: pytest.MonkeyPatch, events, spec) -> tuple[str, in
         gc.unfreeze()
 
 
-@pytest.mark.slow_cases("*")
-@pytest.mark.default_cases("duplicates, deviating")
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["heartbeats", "duplicates, deviating", "fifo"])
 def test_memory_does_not_grow_with_the_log(monkeypatch: pytest.MonkeyPatch, name: str) -> None:
     spec = CASES[name][0] if name in CASES else "secret.accord"
@@ -114,6 +113,7 @@ def test_memory_does_not_grow_with_the_log(monkeypatch: pytest.MonkeyPatch, name
     assert long < short + 150
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("first", [False, True])
 @pytest.mark.parametrize("second", [False, True])
 def test_an_old_choice_is_revised(first: bool, second: bool) -> None:
@@ -122,6 +122,7 @@ def test_an_old_choice_is_revised(first: bool, second: bool) -> None:
     assert found.data["inferred"]["request Choose"] == 1
 
 
+@pytest.mark.slow
 def test_a_rejection_rules_out_all_old_choices() -> None:
     log = secret(99, (True, False), (True, True))
     found = accordant.check_log(log, spec="secret.accord", search=400)
@@ -138,6 +139,7 @@ def test_a_search_that_forgot_a_choice_does_not_reject(monkeypatch: pytest.Monke
     assert accordant.check_log(log, spec="secret.accord", search=4000).status == "conforms"
 
 
+@pytest.mark.slow
 def test_dropping_states_does_not_count_against_the_next_line(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
@@ -154,6 +156,7 @@ def test_dropping_states_does_not_count_against_the_next_line(
     assert set(charges) == {0}
 
 
+@pytest.mark.ci
 def test_a_crash_long_ago_is_still_the_reason() -> None:
     confirm = {"node": "shop", "event": "Confirm", "from": "depot", "order": "o0"}
     others = [event for event in islice(repeats(), 21, 120) if event["node"] == "depot"]

@@ -82,6 +82,8 @@ def test_the_order_of_files(names: str) -> None:
     assert ([file.path for file in found.files], found.left_out) == (paths, {})
 
 
+@pytest.mark.regression(but=[".gz"])
+@pytest.mark.slow(only=[".gz"])
 @pytest.mark.ci
 @pytest.mark.parametrize("suffix", ["", *PACKERS])
 def test_a_rotated_file_is_read(suffix: str) -> None:
@@ -113,6 +115,7 @@ def docker(text: str, stream: str = "stdout") -> str:
     return json.dumps({"log": text, "stream": stream, "time": "2026-03-03T09:14:02.1Z"}) + "\n"
 
 
+@pytest.mark.regression
 @pytest.mark.ci
 def test_docker_splits_a_line_across_records_and_files() -> None:
     long = SHIPPED.replace("{", '{"padding": "' + "x" * 16_360 + '", ')
@@ -122,11 +125,13 @@ def test_docker_splits_a_line_across_records_and_files() -> None:
     assert check(map=lambda line: json.loads(line) if "{" in line else None).status == "deviates"
 
 
+@pytest.mark.slow
 def test_a_map_function_may_unwrap_dockers_records_itself() -> None:
     write("c-json.log", docker(SHIPPED) * 2)
     assert check(map=lambda line: json.loads(json.loads(line)["log"])).status == "deviates"
 
 
+@pytest.mark.slow
 def test_a_map_function_gets_one_path_for_all_rotations() -> None:
     write("depot.log.1.gz", "a\n")
     write("depot.log", "a\n")
@@ -134,6 +139,8 @@ def test_a_map_function_gets_one_path_for_all_rotations() -> None:
     assert (result.status, result.data["nodes"]["Warehouse"]) == ("deviates", ["depot"])
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_a_left_out_file_is_named_in_each_format() -> None:
     write("depot.log", SHIPPED)
     write("notes.txt", "nothing\n")
@@ -171,6 +178,7 @@ def test_modification_times_order_ambiguous_names() -> None:
             path.unlink()
 
 
+@pytest.mark.slow
 def test_what_may_be_missing_gets_a_warning() -> None:
     write("shop.log.3", PLACE)
     cut = write("shop.log.1.xz", DONE)
@@ -184,6 +192,8 @@ def test_what_may_be_missing_gets_a_warning() -> None:
     assert "logs/shop.log.3 looks like the oldest" in check([cut, "logs/shop.log.3"]).warnings
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_the_newest_rotation_may_be_the_missing_one() -> None:
     write("shop.log.2", DONE)
     write("shop.log", PLACE)
@@ -193,6 +203,8 @@ def test_the_newest_rotation_may_be_the_missing_one() -> None:
     assert "rotation deleted a file before logs/shop.log.2" in " ".join(str(result).split())
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_a_log_with_a_gap_does_not_pass() -> None:
     write("shop.log", PLACE)
     write("depot.log", "idle\n")
@@ -204,6 +216,8 @@ def test_a_log_with_a_gap_does_not_pass() -> None:
     assert check(["logs/shop.log", older]).ok
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_a_line_that_rotation_split_is_read() -> None:
     write("shop.log", PLACE)
     write("depot.log.1", SHIPPED + SHIPPED[:20])
@@ -211,6 +225,8 @@ def test_a_line_that_rotation_split_is_read() -> None:
     assert check().status == "deviates"
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_a_left_out_file_that_is_named_after_a_log_is_searched_whole() -> None:
     write("shop.log", PLACE)
     write("depot.log", SHIPPED)
@@ -226,6 +242,8 @@ def test_a_log_with_a_skipped_event_does_not_pass() -> None:
     assert check().status == "unknown"
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_text_after_compressed_data_is_read() -> None:
     path = write("depot.log.gz", SHIPPED)
     path.write_bytes(path.read_bytes() + SHIPPED.encode())

@@ -82,6 +82,7 @@ def host(*events):
     return [{"node": "h", "event": name, **fields} for name, fields in events]
 
 
+@pytest.mark.slow
 def test_any_pick_and_any_answer_is_allowed(spec) -> None:
     """Generated code would draw `a` first, and open round 1."""
     entries = [("Enter", {"ticket": ticket}) for ticket in "abc"]
@@ -100,6 +101,7 @@ def test_hidden_values_are_found_and_revised(spec) -> None:
     assert verdict(log, spec(LOTTERY)) == ("deviates", 5)
 
 
+@pytest.mark.ci
 def test_a_search_over_sampled_values_never_rejects(spec) -> None:
     """The pot cannot shrink, but only some amounts of the hidden requests are tried."""
     log = host(("Pot", {"amount": 5}), ("Pot", {"amount": 12}), ("Pot", {"amount": 11}))
@@ -132,7 +134,7 @@ def test_links(spec, network: str, received: list[int], line: int | None) -> Non
     assert verdict(log, spec(LINK.format(network))) == ("deviates" if line else "conforms", line)
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_failure_models(spec) -> None:
     assert verdict(host(("count", {}), ("crash", {})), spec(LOTTERY)) == ("deviates", 2)
     log = [{"node": "t", "event": name} for name in ("receive Item", "crash", "restart")]
@@ -140,6 +142,7 @@ def test_failure_models(spec) -> None:
     assert verdict(log, spec(LINK.format("fifo"))) == ("deviates", 3)
 
 
+@pytest.mark.ci
 def test_only_the_order_of_each_node_matters() -> None:
     log = list(islice(orders(), 21))
     for first in ("shop", "depot"):
@@ -160,6 +163,7 @@ def test_a_message_that_nobody_sent() -> None:
     assert result.allowed == ("receive Ship(order='o0') from shop",)
 
 
+@pytest.mark.ci
 def test_a_repeated_and_a_missing_output() -> None:
     log = list(islice(orders(), 14))
     result = accordant.check_log([*log[:7], *log[2:5]], spec=ORDERS)
@@ -171,6 +175,7 @@ def test_a_repeated_and_a_missing_output() -> None:
     assert result.allowed == ("output Shipped(order='o0')",)
 
 
+@pytest.mark.ci
 def test_a_crash_may_cut_a_step_short() -> None:
     _, _, ship, shipped, confirm = log = list(islice(orders(), 5))
     restart = {"node": "depot", "event": "restart"}
@@ -179,6 +184,7 @@ def test_a_crash_may_cut_a_step_short() -> None:
     assert verdict([*log, restart, ship, shipped], ORDERS) == ("deviates", 8)
 
 
+@pytest.mark.ci
 def test_an_unlogged_restart_is_searched_for_unless_restarts_are_logged(spec) -> None:
     forgetful = spec(ORDERS.read_text().replace("durable handled", "handled"))
     log = list(islice(orders(), 5))
@@ -187,7 +193,7 @@ def test_an_unlogged_restart_is_searched_for_unless_restarts_are_logged(spec) ->
     assert verdict(log + log[2:], forgetful, logged="restart") == ("deviates", 7)
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_whole_protocol_is_inferred_from_an_output() -> None:
     log = [{"node": "l", "event": "Decided", "value": "v"}]
     result = accordant.check_log(log, spec=PAXOS, nodes="Acceptor=3")
@@ -197,6 +203,7 @@ def test_a_whole_protocol_is_inferred_from_an_output() -> None:
     assert accordant.check_log(log, spec=PAXOS, timeout=1e-9).detail == "out of time"
 
 
+@pytest.mark.ci
 def test_the_first_sender_owns_a_bare_ballot() -> None:
     log = [{"node": node, "event": "Prepare", "to": "a", "ballot": 7} for node in "pq"]
     assert verdict(log[:1], PAXOS) == ("conforms", None)
@@ -205,12 +212,14 @@ def test_the_first_sender_owns_a_bare_ballot() -> None:
         verdict([{"node": "a", "event": "receive Prepare", "ballot": 7}], PAXOS)
 
 
+@pytest.mark.slow
 def test_a_late_deviation_is_found_with_hidden_steps_on_all_nodes() -> None:
     log = list(islice(elections(), 300))
     log.append({"node": "n0", "event": "RequestVote", "to": "n1", "term": 30})
     assert verdict(log, ELECTION) == ("deviates", 301)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", [name for name, case in CASES.items() if case[2] is None])
 def test_the_number_of_attempts_is_linear(name: str) -> None:
     spec, make, _ = CASES[name]
@@ -225,9 +234,8 @@ def simulated(path: Path, folder: Path, count: int, seed: int):
     return events, {"spec": path, "nodes": nodes, "constants": table}
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.parametrize("path", BUNDLED)
-@pytest.mark.slow_cases("[!cpt]*")
 def test_a_simulated_run_is_explained(path: Path, tmp_path: Path) -> None:
     events, options = simulated(path, tmp_path, 100, 1)
     for log in (events, only(events, "request", "receive", "send", "restart")):
@@ -236,8 +244,8 @@ def test_a_simulated_run_is_explained(path: Path, tmp_path: Path) -> None:
 
 
 @pytest.mark.ci
+@pytest.mark.slow(but=["viewstamped_replication"])
 @pytest.mark.parametrize("path", SPECS, ids=lambda path: path.stem)
-@pytest.mark.slow_cases("[!cpt]*")
 def test_no_part_of_a_simulated_run_is_rejected(path: Path, tmp_path: Path) -> None:
     for seed in (1, 2, 3, 4):
         events, options = simulated(path, tmp_path, 40, seed)
@@ -246,6 +254,7 @@ def test_no_part_of_a_simulated_run_is_rejected(path: Path, tmp_path: Path) -> N
 
 
 @pytest.mark.ci
+@pytest.mark.slow(but=["vector_clocks"])
 @pytest.mark.parametrize("name", sorted(CHEAP))
 def test_a_send_that_no_step_makes_does_not_pass(name: str, tmp_path: Path) -> None:
     """The last send of a run is logged twice."""
@@ -276,8 +285,8 @@ def loosened(events, chance: random.Random):
 
 
 @pytest.mark.ci
+@pytest.mark.slow(but=["lineage", "safra"])
 @pytest.mark.parametrize("path", [ELECTION, *SPECS], ids=lambda path: path.stem)
-@pytest.mark.slow_cases("[!e]*")
 def test_no_freedom_rejects_a_simulated_run(path: Path, tmp_path: Path) -> None:
     verdicts = []
     for seed in (1, 2, 3) if path == ELECTION else (1,):

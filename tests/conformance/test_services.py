@@ -124,6 +124,7 @@ PASSES = ("conforms", None)
 AGAIN = "a election; a Vote to=b term=1; a restart; a election; a Vote to=b term=1"
 
 
+@pytest.mark.slow
 def test_a_step_is_lost_only_if_that_is_declared(check) -> None:
     found = check(AGAIN, logged="receive")
     assert verdict(found) == ("deviates", 5)
@@ -134,10 +135,12 @@ def test_a_step_is_lost_only_if_that_is_declared(check) -> None:
     assert verdict(check(AGAIN, unsynced="timeout", logged="receive")) == ("deviates", 5)
 
 
+@pytest.mark.ci
 def test_no_step_is_lost_without_need(check) -> None:
     assert "lost" not in check(AGAIN.removesuffix("1") + "2", unsynced="all").data
 
 
+@pytest.mark.slow
 def test_several_steps_are_lost_but_only_the_last_ones(check) -> None:
     log = "a election .term=1; a election .term=2; a election .term=3; a restart .term={}"
     assert check(log.format(1), unsynced="all").data["lost"] == ["a: <events>:2 to 3"]
@@ -152,6 +155,7 @@ def test_several_steps_are_lost_but_only_the_last_ones(check) -> None:
         )
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("send", ["a Vote to=b term=1", "a .term=1"])
 def test_a_step_that_another_node_heard_of_is_not_lost(check, send: str) -> None:
     log = f"a election; {send}; a restart .term=0"
@@ -165,12 +169,14 @@ def test_the_lines_of_a_lost_step_are_checked(check) -> None:
     assert verdict(check(log, unsynced="all", logged="receive")) == ("deviates", 4)
 
 
+@pytest.mark.slow
 def test_a_step_is_lost_only_in_the_next_crash(check) -> None:
     log = "a election; a restart .term=1; a restart .term=0"
     assert verdict(check(log, unsynced="all")) == ("deviates", 3)
     assert verdict(check("a election; a .term=0", unsynced="all")) == ("deviates", 2)
 
 
+@pytest.mark.ci
 def test_a_lost_step_leaves_its_message_on_a_reliable_link(check) -> None:
     log = "s Go n=2; s Go n=3; t Item n=2; t Got n=2; t restart; t Item n={}; t Got n={} .seen={}"
     assert verdict(check(log.format(2, 2, '{"2":1}'), LINK, unsynced="all")) == PASSES
@@ -185,6 +191,7 @@ OLD_BEAT = (
 )
 
 
+@pytest.mark.slow
 def test_an_optional_event_needs_no_line(check) -> None:
     found = check(OLD_BEAT)
     assert verdict(found) == ("deviates", 6)
@@ -194,7 +201,7 @@ def test_an_optional_event_needs_no_line(check) -> None:
     assert "receive Beat (optional)" in found.data["hidden"]["Node"]
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_an_optional_event_must_still_be_possible(check) -> None:
     options = {"optional": "Beat", "logged": "receive"}
     assert verdict(check(f"{OLD_BEAT}; a Beat from=b term=5", **options)) == ("deviates", 7)
@@ -203,6 +210,7 @@ def test_an_optional_event_must_still_be_possible(check) -> None:
     assert verdict(check(no_old_beat, **options)) == ("deviates", 5)
 
 
+@pytest.mark.slow
 def test_an_optional_effect_is_checked_where_it_has_a_line(check) -> None:
     log = "b election; b election; a Vote from=b term=1; a Vote from=b term=2; a Voted term={}"
     check = partial(check, logged="receive")
@@ -212,6 +220,7 @@ def test_an_optional_effect_is_checked_where_it_has_a_line(check) -> None:
     assert verdict(check(log.format(2) + "; a Voted term=2", optional="Voted")) == ("deviates", 6)
 
 
+@pytest.mark.slow
 def test_variables_are_those_after_the_step_of_their_line(check) -> None:
     assert verdict(check("a .term=0 .voted=null; a election .term=1 .voted=a; a .term=1")) == PASSES
     found = check("a election; a Vote to=b term=1 .term=1 .voted=b")
@@ -219,6 +228,7 @@ def test_variables_are_those_after_the_step_of_their_line(check) -> None:
     assert found.detail == "`voted` is some b, but the spec allows some a"
 
 
+@pytest.mark.slow
 def test_only_a_line_without_an_event_lets_hidden_steps_come_first(check) -> None:
     assert verdict(check("b election; b election; a election; a .term=2")) == PASSES
     log = "b election; b election; a .term=0; a Vote from=b term=1 .term=2 .voted=b"
@@ -230,12 +240,14 @@ def test_a_hidden_step_that_only_a_variable_shows_is_found(check) -> None:
     assert verdict(check("r .risen=true; r .risen=false .term=1", RISE)) == ("deviates", 2)
 
 
+@pytest.mark.ci
 def test_only_a_counter_that_can_fall_may_pass_a_stated_value(check) -> None:
     log = "r .term=0 .risen=true"
     assert verdict(check(log, RISE)) == ("deviates", 1)
     assert verdict(check(log, f"{RISE}    on request Fall: term := 0\n")) == PASSES
 
 
+@pytest.mark.ci
 def test_bad_variables(check) -> None:
     assert "no variable `trem`, so it is not checked" in check("a election .trem=5").warnings
     with pytest.raises(accordant.UsageError, match="<events>:1: the variable `term`"):
@@ -248,6 +260,7 @@ LATE = "a .term=40; a Vote from=b term=41; a Voted term=41; "
 LATE += "b .term=41; b election; b Vote to=a term=42"
 
 
+@pytest.mark.ci
 def test_a_log_may_begin_in_mid_run_if_that_is_declared(check) -> None:
     found = check(LATE, logged="receive")
     assert verdict(found) == ("deviates", 1)
@@ -261,6 +274,7 @@ def test_a_log_may_begin_in_mid_run_if_that_is_declared(check) -> None:
     ]
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     "wrong",
     [
@@ -276,7 +290,7 @@ def test_what_follows_the_start_is_checked(check, wrong: str) -> None:
     assert verdict(check(log, logged="receive", mid_run=1)) == ("deviates", log.count(";") + 1)
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_an_unknown_variable_has_one_value(check) -> None:
     spec = ORDERS.read_text()
     known, new = "w Ship from=s order=x; w Confirm to=s order=x", "w Shipped order=x"
@@ -291,6 +305,8 @@ def test_an_unknown_variable_has_one_value(check) -> None:
     )
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_the_first_lines_may_be_the_rest_of_one_step(check) -> None:
     log = "a Vote to=b term=9; b .term=8; b election; b Vote to=a term=9; b Vote from=a term=9"
     assert verdict(check(log, logged="receive", mid_run=1)) == PASSES
@@ -300,16 +316,19 @@ def test_the_first_lines_may_be_the_rest_of_one_step(check) -> None:
     assert verdict(check(twice, logged="receive,timeout", mid_run=5)) == ("deviates", 3)
 
 
+@pytest.mark.ci
 def test_a_node_that_starts_in_the_log_is_not_in_mid_run(check) -> None:
     assert verdict(check("a start; a election .term=5", mid_run=5)) == ("deviates", 2)
 
 
+@pytest.mark.ci
 def test_a_line_that_may_depend_on_an_old_hidden_message_is_not_rejected(check) -> None:
     found = check("a .term=4; a .term=6; b .term=1", logged="timeout", mid_run=5)
     assert found.status == "unknown"
     assert "messages from before the log" in found.detail
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("first", ["a start; ", ""])
 def test_the_sender_gets_the_blame(check, first: str) -> None:
     found = check(f"{first}a Beat from=b; b election; b Leading", LEAD, logged="receive Grant")
@@ -317,6 +336,7 @@ def test_the_sender_gets_the_blame(check, first: str) -> None:
     assert [guard["remark"] for guard in found.data["guards"]] == ["it needs a `receive Grant`"]
 
 
+@pytest.mark.ci
 def test_the_receiver_gets_the_blame_if_the_sender_only_waits_for_it(check) -> None:
     log = "a Beat from=b; a Ask from=b; b election; b Grant from=a; b Leading"
     found = check(log, LEAD)
@@ -324,6 +344,7 @@ def test_the_receiver_gets_the_blame_if_the_sender_only_waits_for_it(check) -> N
     assert found.detail == "no step of b has sent this Beat"
 
 
+@pytest.mark.slow
 def test_the_guard_that_fails_is_named(check) -> None:
     found = check("b election; a election; a Vote from=b term=1; a Voted term=1", logged="receive")
     ((remark, place),) = ((guard["remark"], guard["place"]) for guard in found.data["guards"])
@@ -349,7 +370,7 @@ def test_states_of_explained_lines_are_freed(monkeypatch: pytest.MonkeyPatch) ->
     assert max(counts) - counts[0] < 1000
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_forgotten_choices_are_revised(check, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(decide, "WINDOW", 50)
     log = "; ".join(["a election", *["a .term=1"] * 600, "a restart .term=0"])
@@ -358,6 +379,7 @@ def test_forgotten_choices_are_revised(check, monkeypatch: pytest.MonkeyPatch) -
     assert verdict(accordant.check_log(late, spec=ORDERS)) == ("deviates", 702)
 
 
+@pytest.mark.ci
 def test_the_command_draws_the_execution(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
     Path("s.accord").write_text(TERMS)
@@ -415,23 +437,31 @@ def test_a_log_of_which_nothing_is_checked_is_unknown(check, log: str) -> None:
     assert check(log, TWO, mid_run=3).status == "unknown"
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_a_log_may_begin_between_two_effects(check) -> None:
     log = "a End up=true; a Begin up=false; a End up=false; a Begin up=true; a End up="
     assert verdict(check(f"{log}true", TWO, mid_run=10)) == PASSES
     assert verdict(check(f"{log}false", TWO, mid_run=10)) == ("deviates", 5)
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_an_old_message_may_equal_a_new_one(check) -> None:
     log = "a Go n=1; a Ping to=b n=1" + "; b Ping from=a n=1" * 2
     assert verdict(check(log, PING, mid_run=1)) == PASSES
     assert verdict(check(f"{log}; b Ping from=a n=1", PING, mid_run=1)) == ("deviates", 5)
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_an_old_message_without_fields_is_no_reason_to_reject(check) -> None:
     log = "a Ping to=b; a Go n=2; a Ping to=b; b Ping from=a n=2; b Ping from=a n=1"
     assert check(log, PING.replace(" fifo", ""), mid_run=1).status == "unknown"
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_a_change_of_a_durable_state_can_be_lost(check) -> None:
     spec = (
         "protocol St\nrequest Go\noutput Went\nrole Node:\n    durable state\n"

@@ -7,6 +7,8 @@ import pytest
 
 from tests.conformance.syncobj import SPEC, check
 
+pytestmark = pytest.mark.ci
+
 
 @pytest.mark.filterwarnings("ignore:unclosed file")  # PySyncObj leaves its metadata file open
 @pytest.mark.parametrize("restarts", [False, True])
@@ -17,6 +19,7 @@ def test_it_conforms_with_a_journal(tmp_path: Path, restarts: bool) -> None:
     assert any("restarted" in line for line in lines) == restarts
 
 
+@pytest.mark.slow
 def test_without_a_journal_a_restarted_node_reuses_a_term(tmp_path: Path) -> None:
     result, lines = check(tmp_path, 0, 10, restarts=True)
     assert result.status == "deviates"
@@ -26,7 +29,7 @@ def test_without_a_journal_a_restarted_node_reuses_a_term(tmp_path: Path) -> Non
     assert result.data["variables"]["term"] != "0"
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_duplicated_vote_counts_twice(tmp_path: Path) -> None:
     result, lines = check(tmp_path, 0, 11, duplicates=True, nodes="abcde")
     assert result.status == "deviates"

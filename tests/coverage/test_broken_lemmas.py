@@ -72,7 +72,7 @@ safety deleted_existed: Db.deleted implies Db.owner is some
 """
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_check_that_only_a_derived_lemma_needs_is_unclaimed():
     assert verdict(DOCS, "treat `found != some user` as false", search=0.01)[0] == "unclaimed"
 
@@ -104,6 +104,7 @@ safety c: S.z = 0
 """
 
 
+@pytest.mark.regression
 @pytest.mark.ci
 def test_a_broken_outline_is_dropped_and_named():
     outcome, by = verdict(OUTLINE, "treat `n > 1` as true", search=0.01)

@@ -20,6 +20,7 @@ def verified(text, **options):
     return accordant.verify(written(text), jobs=1, **options)
 
 
+@pytest.mark.ci
 def test_a_claim_that_is_true_of_any_code_fails_and_is_not_built():
     path = HERE / "empty_claim.accord"
     result = run("verify", path, "--sarif", "a.sarif")
@@ -62,6 +63,7 @@ TAUTOLOGIES = [
 ]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("formula", TAUTOLOGIES)
 def test_only_a_safety_claim_has_to_say_something(formula):
     result = verified(f"{STATE}safety empty: {formula}\n")
@@ -70,6 +72,7 @@ def test_only_a_safety_claim_has_to_say_something(formula):
     assert verified(f"{STATE}invariant empty: {formula}\n").status == "proved"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "formula",
     [
@@ -85,12 +88,14 @@ def test_a_claim_that_other_code_could_break_is_proved(formula):
     assert "warning" not in result.text
 
 
+@pytest.mark.slow
 def test_an_undecided_liveness_claim_does_not_let_a_vacuous_one_be_built():
     text = f"{FLAG}safety empty: true\npossible p: exists p: Pole: p.up\n"
     with pytest.raises(accordant.SpecError, match="true of any code"):
         accordant.build(written(text), liveness_states=1, jobs=1)
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     "formula",
     [
@@ -119,6 +124,7 @@ def test_a_premise_that_can_hold_gets_none():
     assert (result.status, result.data["properties"][0].get("warnings")) == ("proved", None)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("premise", ["", "n > 2 implies "])
 def test_that_an_event_is_never_repeated_is_no_premise(premise):
     once = TILL.replace("role Till:", "role Till single:").replace("amount > 0", "amount > 2")
@@ -171,6 +177,7 @@ CHANGES = {
 
 
 @pytest.mark.ci
+@pytest.mark.slow(but=["a definition"])
 @pytest.mark.parametrize("change", CHANGES)
 def test_an_upgrade_names_what_may_weaken_the_proof(change):
     edit, note = CHANGES[change]
@@ -179,6 +186,7 @@ def test_an_upgrade_names_what_may_weaken_the_proof(change):
     assert [one[: len(note or "")] for one in notes] == ([note] if note else [])
 
 
+@pytest.mark.ci
 def test_an_old_version_may_have_a_vacuous_claim():
     old = written(f"{FLAG}safety empty: true\n", "old.accord")
     assert verified(FLAG, previous=old).status == "safe to roll"
@@ -230,11 +238,13 @@ def test_versions_are_compared_by_what_they_say(change):
     assert [words in note for note in notes] == ([True] if words else [])
 
 
+@pytest.mark.ci
 def test_a_history_includes_the_present_whatever_the_code():
     claim = "history h(r: R): r.x > 0\nsafety empty: forall r: R: r.x > 0 implies h(r)\n"
     assert verified(STATE + claim).claim("empty").status == "vacuous"
 
 
+@pytest.mark.slow
 def test_infer_does_not_call_a_vacuous_spec_proved():
     result = accordant.infer(written(f"{FLAG}safety empty: true\n"), jobs=1)
     assert not result.ok

@@ -22,6 +22,7 @@ def command(text, *options):
     return run("coverage", written(text), "--jobs", "1", *options)
 
 
+@pytest.mark.ci
 def test_findings_fail_only_if_strict():
     lenient = command(FLAG)
     assert lenient.code == 0
@@ -31,6 +32,7 @@ def test_findings_fail_only_if_strict():
     assert command(FLAG, "--strict").code == 1
 
 
+@pytest.mark.ci
 def test_marks_are_listed_and_repeat_no_work(monkeypatch):
     command(FLAG)
     monkeypatch.setattr(pipeline, "begin", None)
@@ -44,6 +46,7 @@ def test_marks_are_listed_and_repeat_no_work(monkeypatch):
     assert "a claim needs this (warning: this mark accepts nothing)" in result.out
 
 
+@pytest.mark.slow
 def test_an_edit_of_a_claim_is_not_answered_from_the_cache():
     assert covered(FLAG).status == "findings"
     both = "safety both: forall p: Pole: p.up iff p.seen\n"
@@ -72,6 +75,7 @@ def test_a_spec_must_be_proved_first(text, message):
     assert message in result.err
 
 
+@pytest.mark.slow
 def test_a_program_can_apply_each_edit_of_the_json():
     text = TILL.replace("protocol Till", "protocol Till  # für den Laden")
     document = json.loads(command(text, "--json").out)
@@ -89,6 +93,7 @@ def test_a_program_can_apply_each_edit_of_the_json():
     assert edited == [edit.edited for edit in covered(text).edits]
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(("options", "level"), [((), "warning"), (("--strict",), "error")])
 def test_the_reports_for_ci_and_the_page_name_the_lines(options, level):
     command(FLAG, "--sarif", "a.sarif", "--junit", "a.xml", "--report", "a.html", *options)
@@ -110,6 +115,7 @@ def test_several_jobs_give_the_same_result():
     assert done == [(number, done[0][1]) for number in range(done[0][1] + 1)]
 
 
+@pytest.mark.ci
 def test_edits_that_the_time_limit_leaves_out_make_it_unknown(monkeypatch):
     begin = pipeline.begin
 

@@ -19,7 +19,6 @@ def assert_certain(result):
         assert accordant.verify(written(edit.edited, "edited.accord"), jobs=1).ok, edit
 
 
-@pytest.mark.quick
 def test_a_claim_closes_the_holes_that_are_listed():
     weak = covered(TILL)
     assert weak.outputs == ("Sold",)
@@ -33,12 +32,12 @@ def test_a_claim_closes_the_holes_that_are_listed():
     }
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_verify_proves_each_edit_that_is_listed():
     assert_certain(covered(TILL))
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_the_shop_is_proved_without_debiting_its_stock():
     result = covered((HERE / "stock_is_never_debited.accord").read_text("utf-8"))
     assert "delete `stock -= quantity`" in found(result)
@@ -70,12 +69,14 @@ CLAIMS = {
 
 
 @pytest.mark.ci
+@pytest.mark.slow(but=["possible"])
 @pytest.mark.parametrize("kind", CLAIMS)
 def test_each_kind_of_claim_can_catch_an_edit(kind):
     variable = "done" if kind == "eventually" else "seen"
     assert outcomes(covered(FLAG + CLAIMS[kind]))[f"delete `{variable} := true`"] == "caught"
 
 
+@pytest.mark.ci
 def test_without_those_claims_the_edit_is_listed():
     assert "delete `seen := true`" in found(covered(FLAG))
 
@@ -99,6 +100,7 @@ eventually ends:
 """
 
 
+@pytest.mark.regression
 @pytest.mark.ci
 def test_a_liveness_proof_catches_an_edit_that_breaks_it_or_makes_it_vacuous():
     result = covered(TIMER)
@@ -106,11 +108,13 @@ def test_a_liveness_proof_catches_an_edit_that_breaks_it_or_makes_it_vacuous():
     assert outcomes(result)["delete `waiting := true`"] == "caught"
 
 
+@pytest.mark.ci
 def test_invariants_are_the_claims_of_a_spec_without_safety():
     text = FLAG[: FLAG.index("safety")] + "invariant both: forall p: Pole: p.up iff p.seen\n"
     assert covered(text).status == "no findings"
 
 
+@pytest.mark.ci
 def test_a_function_that_only_claims_call_is_not_edited():
     function = "function fine(a: bool, b: bool): bool = (a or not b) and (b or not a)\n"
     result = covered(f"{FLAG}{function}safety s: forall p: Pole: fine(p.up, p.seen)\n")
@@ -128,6 +132,7 @@ def test_an_edit_that_is_not_decided_is_no_finding_and_no_pass(monkeypatch):
     assert (strict.status, strict.exit_code) == ("unknown", 3)
 
 
+@pytest.mark.regression
 @pytest.mark.ci
 def test_a_model_check_with_too_many_states_does_not_catch_an_edit(monkeypatch):
     monkeypatch.setattr(mutants, "VerifyOptions", partial(mutants.VerifyOptions, liveness_states=1))
@@ -136,6 +141,7 @@ def test_a_model_check_with_too_many_states_does_not_catch_an_edit(monkeypatch):
     assert not result.ok
 
 
+@pytest.mark.regression
 @pytest.mark.ci
 def test_a_proof_that_needs_a_law_of_lists_does_not_catch_every_edit():
     text = """\
@@ -189,6 +195,7 @@ safety ok: forall a: Node: later(old(a.n), a.n)
 """
 
 
+@pytest.mark.regression
 @pytest.mark.ci
 @pytest.mark.parametrize(
     ("text", "edit"),
@@ -203,6 +210,7 @@ def test_an_edit_that_verify_would_notice_is_not_unclaimed(text, edit):
     assert outcomes(covered(text))[edit] == "caught"
 
 
+@pytest.mark.regression
 @pytest.mark.ci
 def test_an_early_refusal_before_an_answer_is_edited():
     text = """\

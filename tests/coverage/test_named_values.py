@@ -110,6 +110,8 @@ CASES = [
 ]
 
 
+@pytest.mark.ci
+@pytest.mark.slow(but=["a number-let-a handler", "a tuple-a tuple pattern-a handler"])
 @pytest.mark.parametrize(("value", "naming", "place"), CASES)
 def test_a_named_value_has_the_edits_of_one_in_place(value, naming, place):
     def text(naming, uses):
@@ -136,8 +138,8 @@ safety claimed: forall r: Row, b: bool: R.first = some (r, b) implies r.count = 
 """
 
 
-@pytest.mark.ci_cases("*handler*")
-@pytest.mark.slow_cases("*task*", "*operation*")
+@pytest.mark.ci
+@pytest.mark.slow(but=["*handler*"])
 @pytest.mark.parametrize("place", PLACES)
 @pytest.mark.parametrize("naming", ["let", "a function"])
 def test_a_claim_about_one_use_hides_no_finding_at_another(naming, place):

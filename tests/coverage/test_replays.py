@@ -4,6 +4,8 @@ import pytest
 
 from .specs import covered, found, outcomes
 
+pytestmark = pytest.mark.ci
+
 DOOR = """\
 protocol Door
 request Knock
@@ -24,7 +26,7 @@ scenario rings:
 """
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_scenario_notices_another_state_or_first_handler():
     results = outcomes(covered(DOOR))
     assert results["delete `rung := true`"] == "caught"
@@ -32,7 +34,7 @@ def test_a_scenario_notices_another_state_or_first_handler():
     assert results["delete `tried := true`"] == "unclaimed"
 
 
-@pytest.mark.ci
+@pytest.mark.regression
 def test_an_earlier_handler_that_asks_can_take_the_event():
     text = """\
 protocol Asks
@@ -56,7 +58,7 @@ scenario falls:
     assert outcomes(covered(text))["treat `opened` as true"] == "caught"
 
 
-@pytest.mark.ci
+@pytest.mark.regression
 def test_a_scenario_that_only_needs_more_values_does_not_catch_an_edit():
     text = """\
 protocol More

@@ -15,6 +15,7 @@ from tests.editor.client import at
 SPEC = (Path(__file__).parents[1] / "specs" / "all_data.accord").read_text("utf-8")
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("marked", "shown"),
     [
@@ -32,6 +33,7 @@ def test_hover(marked: str, shown: str) -> None:
     assert shown in found.contents.value
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("line", "written"),
     [

@@ -71,9 +71,9 @@ def changed(analysis: Analysis, edits: list[types.TextEdit]) -> str:
     return result
 
 
-@pytest.mark.slow_cases("*")
+@pytest.mark.ci
+@pytest.mark.slow(but=["all_systems", "seats1", "seats2", "seats3"])
 @pytest.mark.parametrize("path", SPECS)
-@pytest.mark.default_cases("all_*", "seats*")
 def test_a_spec_means_the_same_with_all_its_names_changed(path: Path) -> None:
     """So no use of a name is missed, and none is taken for another's."""
     analysis = known(path.read_text("utf-8"))

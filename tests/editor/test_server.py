@@ -224,6 +224,7 @@ def test_without_pygls_it_says_what_to_install(monkeypatch: pytest.MonkeyPatch) 
     assert "pip install 'pygls>=3'" in result.err
 
 
+@pytest.mark.slow
 def test_the_server_begins_without_the_solver() -> None:
     program = (
         "import sys; import accordant.editor.server, accordant.command.lsp;"

@@ -1,5 +1,6 @@
 """Places in a text, as an editor and as the compiler counts them."""
 
+import pytest
 from accordant.editor.text import Shift, Text
 from hypothesis import given
 from hypothesis import strategies as st
@@ -20,6 +21,7 @@ def test_an_emoji_is_two_columns_of_utf_16() -> None:
     assert text.place(types.Position(0, 9)) == (1, 2)
 
 
+@pytest.mark.ci
 @given(LETTERS, st.sampled_from(list(types.PositionEncodingKind)))
 def test_places_come_back(raw: str, encoding: types.PositionEncodingKind) -> None:
     text = Text("x", raw, encoding.value)
@@ -29,6 +31,7 @@ def test_places_come_back(raw: str, encoding: types.PositionEncodingKind) -> Non
         assert text.place(text.position(place)) == place
 
 
+@pytest.mark.ci
 @given(LETTERS, LETTERS, LETTERS, LETTERS)
 def test_what_is_the_same_at_both_ends_stays(a: str, b: str, c: str, d: str) -> None:
     old, new = a + b + d, a + c + d

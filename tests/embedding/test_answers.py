@@ -157,6 +157,8 @@ everywhere = pytest.mark.parametrize(
 without_predicate = pytest.mark.parametrize("how", ["embedded", "client"])
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 @everywhere
 def test_an_ignored_request_waits_only_for_the_task_of_an_equal_one(tmp_path, how):
     m = shop()
@@ -340,6 +342,8 @@ def test_a_paused_task_is_still_that_of_its_request(tmp_path):
     asyncio.run(main())
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 @pytest.mark.parametrize("crash", [False, True])
 def test_a_repetition_is_recognized_after_a_restart(tmp_path, crash):
     m = shop()
@@ -360,6 +364,8 @@ def test_a_repetition_is_recognized_after_a_restart(tmp_path, crash):
     asyncio.run(main())
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_a_request_of_the_application_hides_earlier_ones(tmp_path):
     m = shop()
 

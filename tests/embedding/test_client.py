@@ -25,6 +25,8 @@ from tests.compiling import compile_text
 from tests.embedding.shops import BASKET, ORDERS, both, cluster_file, node
 from tests.emit.building import loaded_text
 
+pytestmark = pytest.mark.ci
+
 Place, Done = ORDERS.Place, ORDERS.Done
 TEXT = Path(__file__).with_name("orders.accord").read_text()
 NEW = compile_text(
@@ -95,6 +97,7 @@ def test_a_client_outlives_a_restart_of_its_node(file):
     asyncio.run(main())
 
 
+@pytest.mark.slow
 def test_a_failed_node_drops_its_clients(file):
     async def main():
         async with node(file, "s1", serve_clients=True) as server, client(file) as shop:

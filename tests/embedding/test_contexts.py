@@ -180,6 +180,7 @@ def test_the_tasks_of_a_message_and_of_recovery_see_no_request(tmp_path):
     assert asyncio.run(seen_after()) == expected
 
 
+@pytest.mark.slow
 def test_an_application_gets_outputs_in_no_requests_context():
     store = Async()
 
@@ -235,6 +236,7 @@ def test_a_replicated_method_rounds_as_the_program_has_chosen(tmp_path):
     asyncio.run(main())
 
 
+@pytest.mark.slow
 def test_on_loss_sees_the_context_that_has_acquired_the_lock(tmp_path):
     seen = []
 

@@ -132,6 +132,8 @@ def normalized(options):
     return found | {"port": ports}
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_generated_urls_mean_what_they_mean_to_sqlalchemy():
     random = Random(0)
     dialect = sqlalchemy.make_url("postgresql+psycopg://").get_dialect()()
@@ -143,6 +145,8 @@ def test_generated_urls_mean_what_they_mean_to_sqlalchemy():
         assert normalized(parse_url(as_url(url))) == normalized(expected), text
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_generated_urls_mean_what_they_mean_to_libpq():
     random = Random(0)
 
@@ -160,6 +164,8 @@ def test_generated_urls_mean_what_they_mean_to_libpq():
         assert normalized(parse_url(text)) == normalized(conninfo_to_dict(text)), text
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_generated_paths_mean_what_they_mean_to_sqlalchemy(tmp_path):
     random = Random(0)
     directory = tmp_path / "a%41?"
@@ -176,6 +182,8 @@ def test_generated_paths_mean_what_they_mean_to_sqlalchemy(tmp_path):
             ), text
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_a_file_with_a_percent_sign_in_its_name_is_not_abandoned(tmp_path):
     (tmp_path / "a%2Fb").mkdir()
     literal = tmp_path / "a%2Fb" / "caf%C3%A9.db"
@@ -194,6 +202,7 @@ def front(place, **options):
     return start(jobs, role="Front", services={"Database": place}, options=HostOptions(**options))
 
 
+@pytest.mark.ci
 def test_forms_for_sqlite(tmp_path):
     file = tmp_path / "a b%20.db"
     for place in (
@@ -221,7 +230,7 @@ def test_forms_for_sqlite(tmp_path):
             front(place).open()
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_url_with_a_driver_and_a_schema():
     url = postgresql.shared().database()
     given = sqlalchemy.make_url(f"{url}?schema=Shop&pgbouncer=true").set("postgresql+asyncpg")
@@ -235,7 +244,8 @@ def test_a_url_with_a_driver_and_a_schema():
         assert not connection.execute("SELECT FROM pg_tables WHERE schemaname = 'public'").rowcount
 
 
-@pytest.mark.parametrize("kind", ["sqlite", pytest.param("postgresql", marks=pytest.mark.ci)])
+@pytest.mark.slow
+@pytest.mark.parametrize("kind", ["sqlite", "postgresql"])
 def test_alembic_changes_only_the_applications_tables(kind, tmp_path):
     url = f"sqlite:///{tmp_path}/app.db"
     if kind == "postgresql":

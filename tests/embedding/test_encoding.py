@@ -34,7 +34,7 @@ VALUES = st.recursive(
 )
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @settings(max_examples=100, deadline=None)
 @given(VALUES)
 def test_values_come_back_as_they_were(value):

@@ -136,6 +136,7 @@ def new_node(request, module, path, tmp_path):
         yield lambda: caller(module, url)
 
 
+@pytest.mark.slow(but=["node", "sqlite"])
 def test_equal_keys_have_one_row_and_old_rows_are_kept(new_node, capsys):
     with earlier_release(), new_node() as node:
         for text in "2.50", "3.0", "3.00":
@@ -203,7 +204,7 @@ role Adder:
     assert len(logged(capsys, WARNING)) == 1
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_nodes_that_race_agree_on_a_spelling(module):
     url = postgresql.shared().database()
 

@@ -46,6 +46,8 @@ def imported(tmp_path, monkeypatch):
     del sys.modules["built"], sys.modules["built.shelf"]
 
 
+@pytest.mark.ci
+@pytest.mark.slow(only=["cluster"])
 def test_drivers_with_an_imported_module(accordant, imported):
     async def body(cluster):
         m = imported

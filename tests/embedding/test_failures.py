@@ -113,6 +113,7 @@ class Counter:
     n = 0
 
 
+@pytest.mark.ci
 def test_a_replica_that_only_serves_others(tmp_path):
     def replica(name):
         return replicated.start(Counter, "s1", {"s1": "127.0.0.1:0"}, tmp_path / name)

@@ -57,6 +57,7 @@ def refusal(directory, store, **options):
     return dict(re.findall(r"--rebind (\S+)=(\w+)", str(refused.value)))
 
 
+@pytest.mark.regression
 def test_a_running_node_does_not_create_its_table_of_requests_again(database, monkeypatch):
     monkeypatch.setattr(submissions, "POLL", 0.01)
 
@@ -77,6 +78,8 @@ def test_a_running_node_does_not_create_its_table_of_requests_again(database, mo
     asyncio.run(main())
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_a_restarted_node_creates_its_table_of_requests_only_on_purpose(database, tmp_path, capsys):
     with named(tmp_path, database.url):
         pass
@@ -94,6 +97,7 @@ def test_a_restarted_node_creates_its_table_of_requests_only_on_purpose(database
     assert refusal(tmp_path, database.url, rebind=rebind) != rebind
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("option", "names"),
     [("versions", ["versions.Store"]), ("submissions", ["versions.Store", "submissions"])],
@@ -118,6 +122,7 @@ def test_a_restarted_node_leaves_a_lost_database_empty(database, option, names, 
     assert sorted(tables(database)) == created
 
 
+@pytest.mark.ci
 def test_no_file_is_made_for_a_lost_table_of_requests(tmp_path):
     database = Database("sqlite", tmp_path)
     store = f"sqlite:///{tmp_path}/store.db"
@@ -128,6 +133,7 @@ def test_no_file_is_made_for_a_lost_table_of_requests(tmp_path):
     assert not database.path.exists()
 
 
+@pytest.mark.ci
 def test_a_rebound_service_gets_a_new_table_of_requests(database, tmp_path):
     with named(tmp_path, database.url):
         pass

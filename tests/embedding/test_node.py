@@ -31,6 +31,7 @@ async def waiting(node):
     return found
 
 
+@pytest.mark.ci
 def test_each_call_gets_its_own_answer(tmp_path):
     orders = ["tea", BASKET, {"b": 1, "a": [2]}, *range(50)]
 
@@ -130,6 +131,8 @@ def test_the_output_at_a_break_waits_for_the_next_start(tmp_path):
     asyncio.run(main())
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_by_default_no_stored_output_is_dropped(tmp_path, monkeypatch):
     monkeypatch.setattr("accordant_runtime.embedding.node.KEEP", 2)
     file = single(tmp_path)
@@ -183,6 +186,7 @@ def test_questions_are_answered_and_a_failure_reaches_everybody(tmp_path):
         node(file, "n1", M, answers={"fetch": main})
 
 
+@pytest.mark.ci
 def test_classes_of_another_copy_of_the_module_work(tmp_path):
     from generated import paxos
 

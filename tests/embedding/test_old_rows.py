@@ -128,6 +128,7 @@ def test_an_outage_refuses_a_second_spelling_and_delays_a_result(spec, new_node,
     asyncio.run(main())
 
 
+@pytest.mark.slow
 def test_a_stop_ends_a_held_request_and_keeps_a_held_message(spec, new_node, monkeypatch):
     async def main():
         async with new_node("relay") as relay:

@@ -25,6 +25,7 @@ def queued(node, request, timeout=PATIENCE, **options):
     return asyncio.create_task(work)
 
 
+@pytest.mark.ci
 def test_calls_take_turns_and_get_their_own_answers():
     module = tally()
 
@@ -49,6 +50,7 @@ def test_calls_take_turns_and_get_their_own_answers():
     asyncio.run(main())
 
 
+@pytest.mark.ci
 def test_a_request_that_gets_in_between_does_not_take_the_turn_away():
     module = tally()
 
@@ -84,6 +86,7 @@ def test_keys_inside_a_field_are_waited_for_too():
     asyncio.run(main())
 
 
+@pytest.mark.ci
 def test_errors_say_whether_the_request_may_have_run():
     module = tally()
 
@@ -186,6 +189,7 @@ role Front:
 """
 
 
+@pytest.mark.ci
 def test_a_task_that_is_kept_through_a_pause_is_listed_and_waited_for(tmp_path):
     module = module_of(compile_text(NAPS).protocol)
     nap = module.Nap(module.Item(1, 1))

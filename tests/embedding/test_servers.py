@@ -106,7 +106,7 @@ def stop(server, directory):
     return log.count('"event": "started"') - log.count('"event": "stopped"')
 
 
-@pytest.mark.ci_cases("patched by the worker")
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("first_line", "options"),
     [("", []), ("", ["--preload"]), (PATCH, ["--preload"])],
@@ -127,6 +127,7 @@ def uwsgi(listener, module, *options):
     return [*command, "--http-socket", f"fd://{listener.fileno()}", "--die-on-term", *options]
 
 
+@pytest.mark.regression
 @pytest.mark.ci
 def test_uwsgi_forks_while_no_node_runs(deployed, listener):
     with running(uwsgi(listener, SERVED, "--master"), deployed, listener.fileno()) as server:
@@ -167,7 +168,7 @@ start(jobs, "f1", data="f1", role="Front").open()
 """
 
 
-@pytest.mark.slow
+@pytest.mark.ci
 def test_uwsgi_cannot_fork_a_node_with_a_name(tmp_path, listener):
     (tmp_path / "app.py").write_text(NAMED)
     with running(uwsgi(listener, "app", "--master"), tmp_path, listener.fileno()) as server:
@@ -194,7 +195,7 @@ def send(**_):
 """
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_celery_with_a_new_child_for_each_task(deployed):
     hooks = block("docs/backend/web-applications.md", "python", "celery")
     (deployed / "app.py").write_text(CELERY + hooks)
@@ -287,7 +288,7 @@ time.sleep(120)
 """
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_adapters_clients_and_replicas_among_greenlets(tmp_path):
     cluster_file(tmp_path)
     (tmp_path / "app.py").write_text(PATCH + GREENLETS)

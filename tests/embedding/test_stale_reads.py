@@ -55,6 +55,7 @@ def built(text):
     return module_of(compile_text(text).protocol)
 
 
+@pytest.mark.regression
 @pytest.mark.parametrize(
     ("name", "error"), [("Count", RequestIgnored), ("Recount", TaskEnded)], ids=["ignored", "taken"]
 )
@@ -79,6 +80,8 @@ def test_a_read_does_not_share_the_task_of_an_earlier_one(name, error):
     asyncio.run(main())
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_a_read_does_not_share_the_reply_to_an_earlier_one(tmp_path):
     m = built(MESSAGES)
     file = cluster_file(tmp_path, m, {"Reader": 1})

@@ -125,6 +125,7 @@ def test_a_module_that_does_not_say_what_is_caught_loses_nothing(sqlite, monkeyp
     asyncio.run(main())
 
 
+@pytest.mark.ci
 def test_another_node_takes_over_after_a_crash(database):
     async def main():
         store = Store()
@@ -140,6 +141,7 @@ def test_another_node_takes_over_after_a_crash(database):
     asyncio.run(main())
 
 
+@pytest.mark.ci
 def test_a_long_task_keeps_its_claim_and_a_stop_returns_it(database):
     async def main():
         store = Store()
@@ -204,6 +206,7 @@ def test_a_request_that_keeps_failing_is_set_aside_and_can_be_revived(database, 
     asyncio.run(main())
 
 
+@pytest.mark.ci
 def test_a_request_that_ends_its_nodes_is_set_aside(sqlite):
     async def main():
         store = Store()
@@ -438,7 +441,7 @@ def test_a_named_node_uses_the_database_of_its_service(sqlite, tmp_path):
         assert next(node.outputs(timeout=PATIENCE)) == module.Added("k", 7)
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_an_open_transaction_holds_up_neither_the_service_nor_later_requests(tmp_path):
     module = tally()
     database = Database("postgresql", tmp_path)
@@ -473,6 +476,7 @@ def test_a_user_who_cannot_create_the_table_still_starts(tmp_path):
             database.submit(node, module.Add("k"))
 
 
+@pytest.mark.slow
 def test_the_manual(tmp_path, monkeypatch, capsys):
     page = "docs/backend/web-applications.md"
     monkeypatch.chdir(tmp_path)
@@ -489,7 +493,7 @@ def test_the_manual(tmp_path, monkeypatch, capsys):
 # --- the libraries' connections ---
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", ["sqlite", "postgresql"])
 def test_sqlalchemy(kind, tmp_path):
     import sqlalchemy
@@ -611,6 +615,7 @@ async def transaction_of(library, url):
 
 
 @pytest.mark.ci
+@pytest.mark.slow(but=["psycopg2", "session psycopg several"])
 @pytest.mark.parametrize(
     "library",
     [
@@ -641,6 +646,8 @@ def test_each_library_rolls_back_commits_and_notices_another_database(library, n
 ORDERS = "CREATE TABLE orders (id integer PRIMARY KEY, instance text CHECK (instance = 'a'))"
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 @pytest.mark.parametrize("table", ["orders", "missing", f"{TABLE}_log"])
 def test_an_error_of_a_sessions_own_flush_is_left_as_it_is(database, table):
     import sqlalchemy
@@ -670,6 +677,7 @@ def test_an_error_of_a_sessions_own_flush_is_left_as_it_is(database, table):
             submit()
 
 
+@pytest.mark.regression
 @pytest.mark.ci
 @pytest.mark.parametrize("library", ["psycopg pipeline", "psycopg async pipeline"])
 def test_an_earlier_error_in_a_pipeline_is_left_as_it_is(library, node_and_databases):
@@ -747,7 +755,7 @@ with start(jobs, role="Front", services={"Database": connection.settings_dict}) 
 """
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", ["sqlite", "postgresql"])
 def test_django(kind, tmp_path):
     database = Database(kind, tmp_path)
@@ -792,7 +800,7 @@ raise SystemExit(DiscoverRunner().run_tests(["__main__"]))
 """
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_the_manual_on_tests_in_django(tmp_path):
     program = f"import sys\nsys.path.append({str(ROOT)!r})\n"
     program += block("docs/backend/web-applications.md", "python", "@cache")

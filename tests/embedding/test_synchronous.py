@@ -32,6 +32,7 @@ class Echo:
         return amount
 
 
+@pytest.mark.ci
 def test_threads_share_a_node_that_leaves_no_file(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     module = tally()
@@ -66,6 +67,7 @@ def test_failures_reach_the_program():
         node.open()
 
 
+@pytest.mark.ci
 def test_a_timeout_bounds_the_wait_for_a_start(monkeypatch):
     monkeypatch.setattr(blocking_node, "_HEALTH_PATIENCE", 0.01)
     module = tally()
@@ -117,6 +119,8 @@ def test_a_database_in_memory_is_refused():
         start(tally(), role="Front", services=services).open()
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_a_queued_call_whose_event_loop_ends_may_have_run():
     module = tally()
     store = Store()
@@ -164,6 +168,7 @@ role Talker:
 """
 
 
+@pytest.mark.ci
 def test_build_and_start_agree_on_the_roles_that_need_no_data():
     protocol = compile_text(ROLES).protocol
     module = module_of(protocol)
@@ -178,11 +183,14 @@ def test_build_and_start_agree_on_the_roles_that_need_no_data():
     assert "its variable `seen` is durable" in refusals["Durable"]
 
 
+@pytest.mark.slow
 def test_build_names_those_roles(tmp_path):
     result = run("build", SPEC, "--unproved", "--output", tmp_path)
     assert "roles that start without a name or a data directory: Front, Sweeper\n" in result.out
 
 
+@pytest.mark.ci
+@pytest.mark.slow(only=["arguments2-say where Database runs"])
 @pytest.mark.parametrize(
     ("arguments", "message"),
     [
@@ -248,7 +256,7 @@ print("done")
 """
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_each_child_of_a_fork_gets_its_own_node(tmp_path):
     command = [sys.executable, "-c", FORKS, str(tmp_path.resolve())]
     done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, timeout=300)
@@ -291,6 +299,7 @@ sys.exit(os.waitpid(pid, 0)[1] != 0)
 """
 
 
+@pytest.mark.regression
 @pytest.mark.ci
 def test_a_child_keeps_the_database_but_no_lock_and_no_signal_handler(tmp_path):
     command = [sys.executable, "-c", INHERITED, str(tmp_path)]

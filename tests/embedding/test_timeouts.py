@@ -12,6 +12,8 @@ from tests.embedding.shops import ORDERS, both, cluster_file
 Place, Done = ORDERS.Place, ORDERS.Done
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_a_stalled_event_loop_gives_a_timeout_and_loses_no_output(tmp_path):
     def use(shop, loop):
         outputs, resume = shop.outputs(Done, timeout=0.5), threading.Event()
@@ -37,6 +39,7 @@ def test_a_stalled_event_loop_gives_a_timeout_and_loses_no_output(tmp_path):
     asyncio.run(main())
 
 
+@pytest.mark.ci
 @pytest.mark.filterwarnings("ignore:.*use of fork:DeprecationWarning")
 def test_a_forked_process_is_refused(tmp_path):
     def forked(shop):

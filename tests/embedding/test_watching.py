@@ -159,7 +159,7 @@ def terminate_during_a_call(process, meanwhile=lambda: None):
     return [json.loads(line)["event"] for line in log.splitlines()]
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", PROGRAMS)
 def test_sigterm_in_a_program_without_a_handler(kind):
     command = [sys.executable, "-c", ADAPTER + HEAD + PROGRAMS[kind]]
@@ -171,7 +171,7 @@ def test_sigterm_in_a_program_without_a_handler(kind):
     assert process.returncode == -signal.SIGTERM
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_the_command_has_a_health_check_and_lets_tasks_end(tmp_path):
     (tmp_path / "table.py").write_text(ADAPTER)
     port = free_port()

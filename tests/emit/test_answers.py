@@ -97,6 +97,8 @@ def statuses(module):
     return {check.status for check in validate(module, spec.protocol, spec.model).checks}
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_the_validator_accepts_only_the_right_keys():
     module = emitted()
     assert statuses(module) == {"validated"}
@@ -125,6 +127,7 @@ def test_the_report_lists_that_asking_has_no_effect(tmp_path):
     assert "    line 4: asking `allowed` has no effect, and may be" in assumed
 
 
+@pytest.mark.regression
 @pytest.mark.ci
 def test_mixed_versions_keep_the_answers_apart(tmp_path):
     safe = ACCESS[: ACCESS.index("safety")].replace(" single never crashes", "")
@@ -138,6 +141,7 @@ def test_mixed_versions_keep_the_answers_apart(tmp_path):
     assert result.code == 0, result.out + result.err
 
 
+@pytest.mark.ci
 def test_a_counterexample_is_saved_with_the_answers_of_the_earlier_handlers(tmp_path):
     (spec := tmp_path / "door.accord").write_text("""protocol Door
 enum Level: Full, Guest

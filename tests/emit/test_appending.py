@@ -49,6 +49,7 @@ def test_values_that_were_read_do_not_change(tmp_path: Path, name: str) -> None:
     assert getattr(module.Node("n", node.cluster, writes), attribute) == (1, 2, 3)
 
 
+@pytest.mark.ci
 def test_an_append_does_not_copy_the_list(tmp_path: Path) -> None:
     module, node = built(tmp_path)
     node.log = tuple(range(100_000))

@@ -41,6 +41,7 @@ def module_for(text: str) -> Any:
     return loaded_text(emit(compiled_text(text), spec_path="x.accord", proved=False), "data_test")
 
 
+@pytest.mark.slow
 def test_python_collections_are_copied_and_equal_values_are_equal(m: Any) -> None:
     members, row, line = {1}, {2: True, 3: False}, [4]
     request = m.Load({"k": members, "none": set()}, {"k": row, "none": {5: False}}, {"k": line})
@@ -52,6 +53,7 @@ def test_python_collections_are_copied_and_equal_values_are_equal(m: Any) -> Non
         request.grid["k"][7] = True
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("wrong", ["text", None, 3])
 def test_other_values_are_no_collections(m: Any, wrong: object) -> None:
     for make in m.Batch, m.Merge, lambda tags: m.Entry(1, tags, None):
@@ -105,6 +107,8 @@ def test_a_list_writes_only_its_changes(m: Any) -> None:
     ]
 
 
+@pytest.mark.ci
+@pytest.mark.slow(but=["True-tests/emit/specs/data.accord"])
 @pytest.mark.parametrize("spec", [DATA, NESTING])
 @pytest.mark.parametrize("deletes", [True, False])
 def test_a_node_is_restored_from_its_writes_in_any_order(spec: str, deletes: bool) -> None:
@@ -194,6 +198,7 @@ def test_names_of_the_spec_hide_no_helper() -> None:
     assert m.Node("a", m.Cluster(("a",))).request(m.Go(m.OpSend(["x"])))[1] == m.Tell(m.Got(1))
 
 
+@pytest.mark.slow
 def test_pick_is_the_same_for_every_hash_seed() -> None:
     text = (
         "protocol P\nopaque Key\nunion Op: Put(keys: set Key), Get(keys: set Key)\n"

@@ -225,7 +225,7 @@ role Worker:
     assert node.one == {"x": True}
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_the_order_of_effects_does_not_depend_on_hashes() -> None:
     program = (
         "from tests.emit.test_forms import forms, kept, worker\n"

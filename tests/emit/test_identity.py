@@ -149,11 +149,15 @@ def test_another_program_has_another_hash(name):
     assert hashed(DIFFERENT[name]) != hashed(SPEC)
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_order_counts_where_it_decides_the_stored_name_of_a_timer():
     text = edit("    durable got: bool", "    durable got: bool\n    timer resend")
     assert hashed(swap_roles(text)) != hashed(text)
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_if_idle_keeps_the_legacy_hash_and_a_condition_on_idle_does_not():
     def legacy(text):
         return digest(compile_text(text).source)
@@ -172,16 +176,15 @@ def test_a_new_field_counts_unless_it_has_its_default(monkeypatch):
     assert spec_hash(grown(**fields, new=True)) != hashed(SPEC)
 
 
-@pytest.mark.default_cases(
-    "specs/raft_election.accord", "specs/reliable_broadcast.accord", "specs/shard_transfer.accord"
-)
+@pytest.mark.ci
+@pytest.mark.slow(but=["specs/reliable_broadcast.accord", "tests/lower/lowering/tables.accord"])
 @pytest.mark.parametrize("path", PINNED)
 def test_hashes_are_pinned(path):
     compiled = compile_spec(path)
     assert [spec_hash(compiled.protocol), digest(compiled.source)] == PINNED[path]
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_the_pins_cover_every_kind_of_node():
     text = "".join(canonical(compile_spec(path).protocol) for path in PINNED)
     unions = checked.Expression, checked.Statement, checked.Pattern, checked.Event, types.Type
@@ -203,7 +206,7 @@ def test_the_pins_cover_every_kind_of_node():
     assert kinds - set(re.findall(r"(\w+)\(", text)) == never_code
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_the_hash_seed_does_not_matter():
     program = (
         "from accordant.emit.identity import spec_hash; from tests.compiling import compile_spec;"

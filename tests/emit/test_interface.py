@@ -10,6 +10,8 @@ from accordant.emit import emit
 from tests.command.running import run
 from tests.compiling import ROOT, compile_text
 
+pytestmark = pytest.mark.ci
+
 SPEC = '''\
 protocol Documented
 opaque Key
@@ -65,7 +67,7 @@ def test_exports_docstrings_and_tables(built):
     }
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_an_edited_table_does_not_validate(built):
     text = built.read_text()
     built.write_text(text.replace('frozenset({"Writer.Store.add"})', '{"Writer.Store.add_2"}'))

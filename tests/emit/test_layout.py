@@ -43,7 +43,8 @@ def test_ruff_and_mypy_accept_the_module_of_every_spec(tmp_path: Path) -> None:
     run(TOOLS / "mypy", "--strict", "--config-file", os.devnull, "--cache-dir", cache, *modules)
 
 
-@pytest.mark.slow
+@pytest.mark.ci
+@pytest.mark.slow(but=["1"])
 @pytest.mark.parametrize("seed", [1, 2])
 def test_ruff_formats_nothing_anew_where_names_are_long(seed: int, tmp_path: Path) -> None:
     random = Random(seed)

@@ -38,6 +38,8 @@ BODIES = {
 }
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 @pytest.mark.parametrize("case", BODIES)
 def test_locals_of_one_name_keep_their_values(case):
     assert validation(HEAD + BODIES[case]) == "validated"

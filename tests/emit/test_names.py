@@ -40,6 +40,7 @@ def words_of_a_spec() -> st.SearchStrategy[list[str]]:
     return st.lists(st.sampled_from(free), min_size=29, max_size=29, unique=True)
 
 
+@pytest.mark.ci
 @settings(derandomize=True, deadline=None)
 @given(st.lists(st.text("abB_1", min_size=1, max_size=4), unique=True))
 def test_names_of_one_scope_are_distinct_identifiers(spec_names: list[str]) -> None:
@@ -131,6 +132,7 @@ def test_any_names_make_a_module_that_works(words: list[str]) -> None:
     assert node.timeout(module.TIMERS[(words[18], words[21])]("v")) is not None
 
 
+@pytest.mark.ci
 def test_hostile_names_work() -> None:
     module = loaded("tests/emit/specs/hostile_names.accord")
     cluster = module.Cluster(acceptor=("a", "b"), acceptor_count=1)
@@ -155,6 +157,7 @@ def with_operations(*operations: str) -> str:
     return f"protocol P\nservice S:\n    n: int\n{declared}"
 
 
+@pytest.mark.regression
 @pytest.mark.parametrize(
     "operations", [("class", "class_"), ("__init__",), ("__slots__",), ("__own",), ("_SERVICE",)]
 )
@@ -163,6 +166,7 @@ def test_an_operation_that_cannot_be_a_method_is_refused(operations: tuple[str, 
         compiled_text(with_operations(*operations))
 
 
+@pytest.mark.ci
 def test_each_operation_has_its_own_method() -> None:
     methods = {"class": "class_", "class__": "class__", "_own": "_own", "own": "own", "int": "int"}
     text = emit(compiled_text(with_operations(*methods)), spec_path="x.accord", proved=False)
@@ -173,6 +177,7 @@ def test_each_operation_has_its_own_method() -> None:
     assert called == [*methods]
 
 
+@pytest.mark.regression
 def test_each_service_has_its_own_classes() -> None:
     spec = with_operations("add") + "service AsyncS:\n    n: int\n    operation add(): n += 1\n"
     module = loaded_text(emit(compiled_text(spec), spec_path="x.accord", proved=False), "classes")

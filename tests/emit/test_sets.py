@@ -5,6 +5,7 @@ from contextlib import closing
 from pathlib import Path
 from unittest.mock import patch
 
+import pytest
 from accordant.emit import emit
 from accordant_runtime.node import keep
 from accordant_runtime.storage.store import Identity, SqliteStore
@@ -41,6 +42,7 @@ def step(node, name, *fields):
     return [write for effect in effects for write in getattr(effect, "writes", ())]
 
 
+@pytest.mark.slow
 @given(WHOLE, STEPS)
 def test_any_store_restores_the_sets(whole, steps):
     log, store = [M.Write(*place, value) for place, value in whole.items()], {}
@@ -53,6 +55,7 @@ def test_any_store_restores_the_sets(whole, steps):
         assert state(make(log)) == state(make(reversed(store.values()))) == state(node)
 
 
+@pytest.mark.slow
 @settings(max_examples=10, deadline=None)
 @given(WHOLE, STEPS, STEPS)
 def test_sqlite_restores_the_sets(whole, first, second):
@@ -78,6 +81,7 @@ def test_only_changes_are_written_and_removed_elements_leave_the_store():
     assert store == {}
 
 
+@pytest.mark.ci
 @given(STEPS)
 def test_avoiding_copies_changes_no_result(steps):
     def run(module):

@@ -8,7 +8,6 @@ from accordant.typecheck.tree.types import ListType
 
 from tests.emit.building import SPECS, compiled, emitted
 
-SAMPLE = ("specs/paxos.accord", "specs/job_queue.accord", "tests/specs/all_*")
 STATEMENTS = (
     *(ast.Assign, ast.AnnAssign, ast.AugAssign, ast.Expr, ast.If, ast.For),
     *(ast.Return, ast.Assert, ast.Pass),
@@ -239,8 +238,15 @@ def is_routine(node: ast.FunctionDef, lines: list[str]) -> bool:
     return above[:1] == ["#"] and above[2:3] in (["function"], ["procedure"])
 
 
-@pytest.mark.slow_cases("*")
-@pytest.mark.default_cases(*SAMPLE)
+@pytest.mark.ci
+@pytest.mark.slow(
+    but=[
+        "specs/paxos.accord",
+        "specs/vector_clocks.accord",
+        "tests/specs/all_data.accord",
+        "tests/specs/all_systems.accord",
+    ]
+)
 @pytest.mark.parametrize("spec", SPECS)
 def test_handlers_keep_to_the_subset(spec: str) -> None:
     module = ast.parse(emitted(spec))
@@ -270,8 +276,10 @@ def test_handlers_keep_to_the_subset(spec: str) -> None:
         assert isinstance(statements[-1], ast.Return)
 
 
-@pytest.mark.slow_cases("*")
-@pytest.mark.default_cases(*SAMPLE)
+@pytest.mark.ci
+@pytest.mark.slow(
+    but=["specs/job_queue.accord", "specs/paxos.accord", "tests/specs/all_constructs.accord"]
+)
 @pytest.mark.parametrize("spec", SPECS)
 def test_modules_import_only_the_standard_library(spec: str) -> None:
     imported = set()

@@ -67,6 +67,7 @@ def test_a_function_is_round_robin_a_cycle_or_a_mapping():
         cluster(shard=[])
 
 
+@pytest.mark.slow
 def test_other_arguments_are_spread_alike_in_every_process():
     keys = [f"k{number}" for number in range(40)] + [frozenset("xyz"), 1]
     homes = "".join(map(cluster().home_of, keys))
@@ -102,6 +103,7 @@ def test_what_a_proof_relies_on_counts_in_the_hash(old, new):
     assert hashed(old, new) != M.SPEC_SHA256
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("old", "new"),
     [

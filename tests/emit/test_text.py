@@ -3,6 +3,7 @@
 import ast
 import inspect
 
+import pytest
 from accordant.emit import emit
 from accordant.emit.python.text import cleaned, comment, comments, docstring, literal, width
 from hypothesis import given, settings
@@ -34,6 +35,7 @@ def test_docstrings_keep_their_value(doc: str) -> None:
     assert all(line == line.rstrip() for line in lines)
 
 
+@pytest.mark.slow
 @settings(derandomize=True, deadline=None)
 @given(TEXTS)
 def test_indented_docstrings_keep_their_value(doc: str) -> None:
@@ -44,6 +46,7 @@ def test_indented_docstrings_keep_their_value(doc: str) -> None:
     assert ast.get_docstring(node) == cleaned(doc)
 
 
+@pytest.mark.ci
 @settings(derandomize=True, deadline=None)
 @given(TEXTS)
 def test_literals_keep_their_value(text: str) -> None:
@@ -52,6 +55,7 @@ def test_literals_keep_their_value(text: str) -> None:
     assert "\n" not in written
 
 
+@pytest.mark.slow
 @settings(derandomize=True, deadline=None)
 @given(TEXTS)
 def test_comments_are_one_line_and_nothing_else(text: str) -> None:
@@ -61,6 +65,7 @@ def test_comments_are_one_line_and_nothing_else(text: str) -> None:
     assert ast.parse(written.strip()).body == []
 
 
+@pytest.mark.ci
 @settings(derandomize=True, deadline=None)
 @given(TEXTS)
 def test_documentation_as_comments_is_comments(text: str) -> None:
@@ -69,6 +74,7 @@ def test_documentation_as_comments_is_comments(text: str) -> None:
     assert ast.parse("\n".join(line.strip() for line in lines)).body == []
 
 
+@pytest.mark.slow
 @settings(max_examples=examples(10), deadline=None, derandomize=True)
 @given(TEXTS, TEXTS, TEXTS)
 def test_no_documentation_changes_the_code(first: str, second: str, path: str) -> None:

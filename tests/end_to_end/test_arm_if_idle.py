@@ -64,6 +64,8 @@ def test_the_simulator_fires_it_under_load(bell, changes, rings):
     assert bool(run.outputs) == rings
 
 
+@pytest.mark.ci
+@pytest.mark.slow(only=["cluster"])
 def test_clusters_fire_it_under_load_again_and_again(accordant, bell):
     async def body(cluster):
         for presses in count():
@@ -97,6 +99,7 @@ def test_another_condition_gets_advice():
     assert "use an `if` statement" in error.help
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("name", ["outbox", "log"])
 def test_templates_would_starve_without_it(name):
     text = (STARTERS / f"{name}.accord").read_text()

@@ -66,12 +66,11 @@ def check(first: int, count: int, seeds: range) -> None:
         assert not list(mismatches(built, seeds)), f"spec {seed}:\n{text}"
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "first",
     [0, 1000, 50_000, WITH_INTEGERS, WITH_ROUTINES, WITH_SHORT_FORMS, WITH_DATA, WITH_SYSTEMS],
 )
-@pytest.mark.slow_cases("50000", "200000", "300000", "400000", "500000", "2000000")
 def test_code_takes_the_steps_of_its_model(first: int) -> None:
     check(first, 12, range(2))
 

@@ -18,6 +18,8 @@ def path(name: str) -> Path:
     return Path(__file__).parent / "drafts" / f"{name}.accord"
 
 
+@pytest.mark.ci
+@pytest.mark.slow(but=["terms"])
 @pytest.mark.parametrize("name", DRAFTS)
 def test_a_draft_builds(name: str, tmp_path: Path) -> None:
     built = accordant.build(path(name), output=tmp_path, unproved=True)

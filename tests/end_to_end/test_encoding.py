@@ -99,7 +99,7 @@ def check(first: int, count: int, states: int) -> None:
                 raise AssertionError(f"spec {seed}: {error}\n{text}") from error
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.parametrize("first", [0, 50_000])
 def test_encoding_and_model_agree(first: int) -> None:
     check(first, 25, 2)

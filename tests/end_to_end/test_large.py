@@ -10,6 +10,7 @@ from tests.compiling import compile_text
 from tests.end_to_end.compiling import build
 
 
+@pytest.mark.slow
 def test_a_guard_that_compares_more_fields_than_loops_fit_into_each_other() -> None:
     count = 30
     variables = "".join(f"    v{i}: option Value\n" for i in range(count))

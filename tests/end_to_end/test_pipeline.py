@@ -85,7 +85,7 @@ def through(first: int, count: int, runs: int) -> int:
     return proved
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("first", "count"), [(WITH_PATTERNS, 8), (WITH_THINGS + 3, 3), (WITH_SHORT_FORMS, 3)]
 )
@@ -93,7 +93,7 @@ def test_random_specs_go_all_the_way(first: int, count: int) -> None:
     assert through(first, count, 2)
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_obligations_that_runs_refute_are_not_proved() -> None:
     found = [go_briefly(text, 0.4) for _, text in islice(specs(WITH_DATA), 5)]
     assert sum(observed.steps for observed, _, _ in found) > 50

@@ -137,7 +137,7 @@ def check_executions(first: int, count: int) -> int:
     return ran
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.parametrize("first", [100, 3000])
 def test_what_is_proved_holds(first: int) -> None:
     check_proofs(first, 6, limit=100)
@@ -155,7 +155,7 @@ safety silent: forall n: Node: not n.heard
 """
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_executions_run_on_the_code() -> None:
     assert check_executions(0, 3)
     # Most random properties fail in the initial state, where there is no step to run.

@@ -27,6 +27,8 @@ def status(report: Report, name: str) -> str:
     return found
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 @pytest.mark.parametrize(
     "body",
     ["on start when x is some y: x := none", "on start:\n        pick y in s\n        s -= y"],
@@ -48,6 +50,8 @@ safety never:
     assert status(report_on(text), "never") == "refuted"
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_a_recovery_in_another_state_does_not_stop_the_node() -> None:
     text = """\
 protocol P
@@ -87,6 +91,8 @@ safety s:
     assert not [action for action in built(text).model.actions if action.skips]
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_an_assertion_sees_what_its_handler_has_written() -> None:
     """Also where it reads a variable of any node, and asks for what was sent."""
     text = """\
@@ -197,6 +203,8 @@ role R:
     assert report_on(text).status == "nothing claimed"
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_a_run_may_count_on_from_a_picked_value(tmp_path: Path) -> None:
     spec = tmp_path / "picks.accord"
     spec.write_text(
@@ -217,6 +225,7 @@ role R:
     assert accordant.simulate(module, seeds=2, steps=10, jobs=1).violation is None
 
 
+@pytest.mark.slow
 def test_a_counted_quorum_may_depend_on_a_quantified_integer(tmp_path: Path) -> None:
     spec = tmp_path / "counted.accord"
     spec.write_text(
@@ -237,6 +246,7 @@ safety all_set:
     assert accordant.simulate(module, seeds=2, steps=10, jobs=1).violation is None
 
 
+@pytest.mark.slow
 def test_the_key_of_a_clear_may_be_the_bound_of_a_slice(tmp_path: Path) -> None:
     spec = tmp_path / "slices.accord"
     spec.write_text(
@@ -267,6 +277,8 @@ invariant s: forall r: R: r.logs + ({[] for n in R} - r.logs) != {}
     assert report_on(text).status == "proved"
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_an_index_in_the_argument_of_a_question_is_an_obligation() -> None:
     text = """\
 protocol P
@@ -281,7 +293,8 @@ role Node single:
     assert report_on(text).status == "refuted"
 
 
-@pytest.mark.default_cases("unbounded", "guarded")
+@pytest.mark.regression
+@pytest.mark.ci(but=["guarded", "unbounded"])
 @pytest.mark.parametrize(
     ("condition", "verdict"),
     [

@@ -23,12 +23,8 @@ def test_every_protocol_has_one() -> None:
     assert [path for path in SPECS.glob("*.accord") if not SCENARIOS[path]] == []
 
 
-@pytest.mark.slow_cases("*")
-@pytest.mark.default_cases(
-    "paxos-a_vote_binds_those_who_come_later",
-    "reliable_broadcast-a_value_arrives",
-    "reliable_broadcast-two_faces",
-)
+@pytest.mark.ci
+@pytest.mark.slow(but=["map_reduce-a_lost_worker_is_replaced", "raft_election-the_votes_are_split"])
 @pytest.mark.parametrize(
     ("path", "name"),
     [

@@ -31,6 +31,7 @@ GO = {
 }
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("code", "result", "expected"),
     [

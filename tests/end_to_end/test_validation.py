@@ -17,7 +17,8 @@ def checks_of(text):
     return validate(module, compiled.protocol, compiled.model).checks
 
 
-@pytest.mark.default_cases("1000-5")
+@pytest.mark.ci
+@pytest.mark.slow(but=["2000010-5"])
 @pytest.mark.parametrize(
     ("first", "count"),
     [
@@ -27,7 +28,6 @@ def checks_of(text):
         pytest.param(2_000_015, 40, marks=pytest.mark.soak("test_random_specs_validate")),
     ],
 )
-@pytest.mark.slow_cases("1005-60")
 def test_random_specs_validate(first, count):
     statuses = []
     for seed, text in islice(specs(first), count):

@@ -26,7 +26,6 @@ safety one_value: forall a, b: Value: output Kept(a) and output Kept(b) implies 
 """
 
 
-@pytest.mark.quick
 def test_a_proved_spec_runs_as_processes(accordant, tmp_path):
     (tmp_path / "relay.accord").write_text(SPEC)
     built = build(tmp_path / "relay.accord", output=tmp_path, jobs=1, cache=False)

@@ -48,7 +48,7 @@ def processes_with(text: str) -> list[str]:
 # --- as they should be -----------------------------------------------------------------------
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_the_banks_keep_the_sum(tmp_path: Path) -> None:
     small = ["--transfers", "40", "--kills", "3", "--banks", "2", "--clients", "4"]
     printed = example("bank.py", *small, temporary=tmp_path / "tmp")
@@ -59,6 +59,7 @@ def test_the_banks_keep_the_sum(tmp_path: Path) -> None:
     assert "no transfer is half done" in printed
 
 
+@pytest.mark.regression
 @pytest.mark.ci
 def test_words_are_counted_as_in_a_sequential_run(tmp_path: Path) -> None:
     text = tmp_path / "text"
@@ -77,7 +78,7 @@ def test_words_are_counted_as_in_a_sequential_run(tmp_path: Path) -> None:
     assert "count and index are those of a sequential run" in printed
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_no_write_to_a_moving_shard_is_lost(tmp_path: Path) -> None:
     small = ["--seconds", "3", "--kills", "2", "--servers", "2", "--clients", "3"]
     printed = example("shards.py", *small, temporary=tmp_path / "tmp")
@@ -97,6 +98,8 @@ def patience(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(killer, "PATIENCE", 60.0)
 
 
+@pytest.mark.ci
+@pytest.mark.slow(but=["Careless"])
 @pytest.mark.parametrize("mistake", ["Forgetful", "Careless"])
 def test_a_bank_that_forgets_is_found_out(mistake: str) -> None:
     options = bank.Options(transfers=30, kills=1, banks=2, clients=4)
@@ -106,7 +109,7 @@ def test_a_bank_that_forgets_is_found_out(mistake: str) -> None:
     assert outcome.problems
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_reduce_of_all_attempts_is_found_out() -> None:
     options = wordcount.Options(splits=4, partitions=1, workers=1, kills=1)
     where = {"w1": ("left",)}
@@ -116,6 +119,7 @@ def test_a_reduce_of_all_attempts_is_found_out() -> None:
     assert outcome.result["count"]["the"] > 100
 
 
+@pytest.mark.slow
 def test_an_answer_before_the_disk_is_found_out() -> None:
     options = shards.Options(seconds=1, kills=1, servers=2, clients=1)
     where = {"n1": ("answered",)}
@@ -124,6 +128,7 @@ def test_an_answer_before_the_disk_is_found_out() -> None:
     assert any("was acknowledged" in problem for problem in outcome.problems)
 
 
+@pytest.mark.ci
 def test_a_key_at_two_servers_is_found_out() -> None:
     options = shards.Options(seconds=1, kills=1, servers=2, clients=3)
     where = {"n1": ("moved once",)}
@@ -168,6 +173,7 @@ def test_a_directory_without_text_is_refused(
     assert f"there are no such files in {tmp_path}" in capsys.readouterr().err
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("name", "message"),
     [
@@ -204,6 +210,7 @@ def test_a_signal_ends_an_example_in_good_order(
     assert (ended.value.code, capsys.readouterr().err) == (130, "interrupted\n")
 
 
+@pytest.mark.ci
 def test_a_python_without_the_dependencies_is_told_how_to_get_them() -> None:
     bare = [sys.executable, "-I", "-S", str(EXAMPLES / "bank.py")]
     done = subprocess.run(bare, capture_output=True, text=True, timeout=60)
@@ -221,6 +228,7 @@ def test_a_plot_without_matplotlib_says_what_is_missing(
     assert "--plot needs matplotlib" in capsys.readouterr().err
 
 
+@pytest.mark.slow
 def test_the_plot(tmp_path: Path) -> None:
     pytest.importorskip("matplotlib", reason="the plot is for those who have it")
     outcomes = [wordcount.Outcome(1, {}, True, "", 1.0, 1.0 / number) for number in (1, 2, 3)]

@@ -22,7 +22,7 @@ from tests.examples.test_web import until
 from tests.servers import postgresql
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_the_adapter_is_right_unless_its_key_has_the_workers_name(accordant_adapter, tmp_path):
     class PerWorker(HttpPayments):
         def __init__(self, node):

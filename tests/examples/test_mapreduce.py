@@ -103,7 +103,7 @@ def reduce(key, values):
     assert re.search(r"map .* 3/3 .*\nreduce .* 2/2 ", done.stderr)
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_function_that_always_raises_ends_the_job_and_keeps_the_output(capsys):
     Path("out").write_text("earlier")
     before = sorted(os.listdir())

@@ -15,7 +15,7 @@ def test_the_readme_has_the_same_spec_and_fix() -> None:
     assert FIX in blocks("README.md", "accord")
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_it_refutes_proves_builds_and_runs(tmp_path: Path) -> None:
     with shell_in(tmp_path) as shell:
         printed = shell.run("accordant example payment")

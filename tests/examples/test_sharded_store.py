@@ -26,6 +26,8 @@ from tests.manual import blocks, session
 from tests.servers import postgresql
 from tests.servers.raft import RaftServers, in_thread
 
+pytestmark = pytest.mark.ci
+
 
 @pytest.fixture(autouse=True)
 def directory(tmp_path, monkeypatch):
@@ -64,7 +66,7 @@ def test_the_manuals_session(store):
             assert store(line).splitlines() == shown
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_commands_and_mistakes_lose_nothing(store, tmp_path):
     assert "there is no store" in store("get ada", 2)
     assert store("--slots 4 put zoe\u0308 100") == "stored"
@@ -92,6 +94,7 @@ def test_commands_and_mistakes_lose_nothing(store, tmp_path):
     assert [store(f"--data moved get {name}") for name in ("zoë", "bob")] == ["70", "30"]
 
 
+@pytest.mark.slow
 def test_a_lost_group_is_to_be_restored(store, tmp_path):
     store("--slots 1 put ada 1")
     file = tmp_path / "sharded-store/group-a.db"
@@ -104,6 +107,7 @@ def test_a_lost_group_is_to_be_restored(store, tmp_path):
     assert store("get ada") == "1"
 
 
+@pytest.mark.regression
 def test_an_edited_layout_hides_no_balance(store, tmp_path):
     store("--slots 4 put ada 1")
     file = tmp_path / "sharded-store/layout.json"
@@ -115,7 +119,7 @@ def test_an_edited_layout_hides_no_balance(store, tmp_path):
     assert store("get ada") == "1"
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_write_to_a_group_that_is_down_has_no_effect(store):
     with postgresql.PostgreSQL() as server:
         store(f"--slots 1 add a {server.url()}")
@@ -129,7 +133,7 @@ def test_a_write_to_a_group_that_is_down_has_no_effect(store):
         assert store("get ada") == "1"
 
 
-@pytest.mark.ci
+@pytest.mark.regression
 def test_an_old_copy_of_the_layout_brings_no_group_back(store):
     store("--slots 4 --directory sqlite:///d.db add a sqlite:///a.db")
     store("add b sqlite:///b.db")
@@ -150,6 +154,7 @@ def batch(store, tmp_path, monkeypatch):
     return run_lines
 
 
+@pytest.mark.slow(but=["utf-8"])
 @pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig"])
 def test_batch_reads_names_and_values_as_written(batch, store, encoding):
     lines = [
@@ -169,12 +174,14 @@ def test_batch_reads_names_and_values_as_written(batch, store, encoding):
     }
 
 
+@pytest.mark.slow(but=["get -h"])
 @pytest.mark.parametrize("line", [b"get -h", b"-h", rb"put a\\b 1", b"put 'a 1", b"put \xe9 1"])
 def test_batch_fails_at_a_line_that_it_cannot_run(batch, store, line):
     assert "error: line 2: " in batch(b"put ada 1\n%s\nput ada 2\n" % line, 2)
     assert (store("keys"), store("get ada")) == ("ada", "1")
 
 
+@pytest.mark.slow
 def test_batch_answers_each_line_for_a_lost_group(batch, tmp_path):
     batch(b"put ada 1")
     (tmp_path / "sharded-store/group-a.db").unlink()
@@ -347,7 +354,7 @@ class Trial:
         return sum(values)
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_it_stays_linearizable_while_groups_change_and_processes_die(tmp_path):
     server = postgresql.shared()
 

@@ -25,6 +25,8 @@ from tests.processes import children
 from tests.servers import postgresql
 from tests.servers.postgresql import wait_until
 
+pytestmark = pytest.mark.slow
+
 EXAMPLE = ROOT / "examples" / "shop"
 
 
@@ -63,20 +65,17 @@ def serving(arguments, port, directory, **variables):
         server.wait()
 
 
-@pytest.mark.slow
 def test_the_module_is_current():
     spec = EXAMPLE / "checkout.accord"
     assert run("build", spec, "--output", EXAMPLE, "--dry-run", "--jobs", "1").code == 0
 
 
-@pytest.mark.slow
 def test_the_adapter_behaves_as_declared(accordant_adapter, tmp_path):
     accordant_adapter(
         checkout, "Payments", lambda node: Payments(str(tmp_path / "payments.db")), rounds=10
     )
 
 
-@pytest.mark.ci
 def test_the_documented_command(tmp_path):
     command = "flask --app examples.shop.app run --port 8001"
     assert command in read("docs/backend/web-applications.md")
@@ -94,7 +93,6 @@ def test_the_documented_command(tmp_path):
     assert Payments(str(tmp_path / "payments.db")).recorded_outputs() == [checkout.Charged("17")]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("preload", [False, True], ids=["forked first", "preloaded"])
 def test_gunicorn_with_rollbacks_kills_and_a_restart(preload, tmp_path):
     url = postgresql.shared().database()

@@ -51,6 +51,7 @@ def trace(name: str) -> Any:
     return found
 
 
+@pytest.mark.ci
 def test_every_kind_of_value() -> None:
     Path("x.accord").write_text(VALUES)
     assert accordant.explore("x.accord", size="int=1,list=1,link=1", itf="out").status == "refuted"
@@ -83,6 +84,7 @@ def test_every_kind_of_value() -> None:
     }
 
 
+@pytest.mark.slow
 def test_verify_writes_although_its_report_is_cached_and_keeps_other_files() -> None:
     Path("x.accord").write_text(FORGETFUL)
     assert run("verify", "x.accord", "--jobs", "1").code == 1

@@ -39,8 +39,8 @@ def test_the_whole_text_of_a_spec() -> None:
     assert_current(EXPECTED / "raft_election.txt", exported("raft_election"))
 
 
-@pytest.mark.slow_cases("*")
-@pytest.mark.default_cases("money_transfer", "bank_transfer")
+@pytest.mark.ci
+@pytest.mark.slow(but=["money_transfer", "raft_election", "reliable_broadcast"])
 @pytest.mark.parametrize("name", sorted(benchmark.INSTANCES.keys() - {"timed_lease"}))
 def test_the_digest_of_each_bundled_spec(name: str) -> None:
     path = EXPECTED / "digests.json"

@@ -10,12 +10,10 @@ from tests.copies import copy_checkout
 from tests.faults.seeding import Fault, Stale, edited, faults
 from tests.faults.trial import Outcome, try_fault
 from tests.packages import ROOT
-from tests.selection import lists
 
 FAULTS = faults()
 
 
-@pytest.mark.quick
 def test_every_edit_applies():
     stale = {}
     for name, fault in FAULTS.items():
@@ -30,11 +28,6 @@ def test_an_incomplete_fault_is_named(tmp_path):
     (tmp_path / "wire.toml").write_text("[no_checksum]\nedits = []\n")
     with pytest.raises(ValueError, match=r"wire.toml, \[no_checksum\]: .*`bug`"):
         faults(tmp_path)
-
-
-def test_only_a_folder_that_catches_seeded_faults_has_moved_tests():
-    catching = {lists.folder_of(fault.caught_by) for fault in FAULTS.values()}
-    assert {lists.folder_of(test) for test in lists.moved()} <= catching
 
 
 @pytest.fixture(scope="module")

@@ -60,7 +60,7 @@ def run_tests(copy: Path, *arguments: str) -> tuple[int, str]:
 
 
 def _is_of_this_run(variable: str) -> bool:
-    return variable.startswith(("PYTEST_", "ACCORDANT_UPDATE_", "ACCORDANT_RECORD_"))
+    return variable.startswith(("PYTEST_", "ACCORDANT_UPDATE_"))
 
 
 def try_fault(fault: Fault, copy: Path) -> Trial:

@@ -87,11 +87,13 @@ def own_names():
     return sorted(words - {*written, *KEYWORDS, *RESERVED} | {"group", "cluster", "id"})
 
 
+@pytest.mark.ci
 def test_the_names_are_found():
     assert {"phase", "the", "sent", "ghost", "awaits", "upgraded"} <= {*own_names()}
 
 
-@pytest.mark.ci_cases("variable*", "type", "local")
+@pytest.mark.ci
+@pytest.mark.slow(but=["function", "type"])
 @pytest.mark.parametrize("place", PLACES)
 def test_they_can_be_declared(place):
     text = spec(place, own_names())
@@ -130,7 +132,7 @@ safety lost: Coordinator is down implies not Coordinator.the
 """
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_variable_called_phase_is_built(tmp_path):
     (tmp_path / "commit.accord").write_text(COMMIT)
     built = accordant.build(tmp_path / "commit.accord", output=tmp_path, jobs=1, cache=False)

@@ -152,7 +152,7 @@ def cluster_file(folder, top="", own=""):
     return path
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_the_proof_covers_the_range_and_no_more(tmp_path):
     assert verified(tmp_path, LEASES).status == "proved"
     result = verified(tmp_path, edited(LEASES, ("1000 to 60000", "1000 to 60001")))
@@ -160,13 +160,13 @@ def test_the_proof_covers_the_range_and_no_more(tmp_path):
     assert "setting lease = 60001" in str(result)
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_the_proof_covers_nodes_that_disagree(tmp_path):
     claim = "safety agree: forall a, b: int: output Renewed(a) and output Renewed(b) implies a = b"
     assert verified(tmp_path, f"{LEASES}\n{claim}\n", only=["agree"]).status == "refuted"
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_the_independent_checks_and_the_simulator_accept_every_use(tmp_path):
     spec = tmp_path / "limits.accord"
     spec.write_text(EVERYWHERE)
@@ -188,7 +188,7 @@ def test_the_engines_agree_on_random_specs():
         assert not outcome.findings, "\n".join([outcome.text, *outcome.findings])
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_an_upgrade_is_proved_for_the_ranges_of_both_versions(tmp_path):
     old = tmp_path / "old.accord"
     old.write_text(LEASES)
@@ -198,6 +198,7 @@ def test_an_upgrade_is_proved_for_the_ranges_of_both_versions(tmp_path):
     assert verified(tmp_path, stricter, previous=old, mode="rolling").status == "refuted"
 
 
+@pytest.mark.ci
 def test_the_range_is_part_of_the_version_and_the_default_is_not():
     def version(old, new):
         return spec_hash(compiled(edited(LEASES, (old, new))).protocol)
@@ -206,6 +207,7 @@ def test_the_range_is_part_of_the_version_and_the_default_is_not():
     assert same == spec_hash(compiled(LEASES).protocol) != version("1000 to", "1001 to")
 
 
+@pytest.mark.slow
 def test_a_node_restarts_with_another_value(tmp_path):
     module = build(tmp_path, "leases", LEASES)
     options = {"data": tmp_path / "w", "services": {"Locks": f"sqlite:///{tmp_path}/locks.db"}}
@@ -218,6 +220,7 @@ def test_a_node_restarts_with_another_value(tmp_path):
     assert [asyncio.run(granted(one)) for one in given] == [9000, 5000, 1000]
 
 
+@pytest.mark.ci
 def test_guards_procedures_and_delays_use_the_value(limits, tmp_path):
     async def run():
         cluster, settings = cluster_file(tmp_path), {"limit": 7, "pause": 1}
@@ -272,6 +275,8 @@ def test_the_command_refuses_a_wrong_value(limits, tmp_path, given, message):
     assert message in done.stderr
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("edits", "status"),
     [
@@ -306,6 +311,7 @@ eventually finishes: requested Go leads to output Done
 """
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     "edits",
     [
@@ -327,6 +333,8 @@ def test_the_exhaustive_instances_have_the_default_and_the_ends():
     assert {500, 54321, 1000000} <= set(integer_range(model, {}))
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_a_pass_names_a_setting_unless_all_its_values_were_tried(tmp_path):
     untried = verified(tmp_path, edited(STUCK, ("!= 74", "!= 121")))
     assert "with the setting n within 2 of its default, its ends or a literal" in str(untried)
@@ -334,6 +342,7 @@ def test_a_pass_names_a_setting_unless_all_its_values_were_tried(tmp_path):
     assert "holds in these instances; not a proof" in str(narrow)
 
 
+@pytest.mark.ci
 def test_a_cycle_in_which_a_setting_changes_says_so(tmp_path):
     note = "The setting `mode` keeps changing"
     assert note in " ".join(str(verified(tmp_path, TWICE)).split())
@@ -359,6 +368,8 @@ def test_simulated_timers_have_the_delay_of_their_node(tmp_path, clocks):
     assert asyncio.run(ticks()) == 3
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_the_first_delay_after_an_upgrade_uses_the_setting(tmp_path):
     text = edited(TICKS, ("role Node:", "role Node never crashes:"), ("600000", "6000000000"))
     old = build(tmp_path, "old", text)
@@ -376,7 +387,7 @@ def test_the_first_delay_after_an_upgrade_uses_the_setting(tmp_path):
     asyncio.run(asyncio.wait_for(run(), 60))
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_an_upgrade_that_reuses_the_name_of_a_setting_is_simulated(tmp_path):
     old = tmp_path / "old.accord"
     old.write_text(f"{TICKS}    on start: pass\n")

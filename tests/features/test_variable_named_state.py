@@ -114,7 +114,7 @@ def saved(folder: Path, text: str, name: str = "shop") -> Path:
     return folder / f"{name}.accord"
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.parametrize("text", [SHOP, SERVICE], ids=["role", "service"])
 def test_it_is_proved_built_and_simulated(tmp_path: Path, text: str) -> None:
     path = saved(tmp_path, text)
@@ -166,7 +166,8 @@ def loaded(folder: Path, name: str, text: str) -> Any:
     return load(folder / f"{name}.py")
 
 
-@pytest.mark.ci_cases("same", "to variable")
+@pytest.mark.ci
+@pytest.mark.slow(but=["same", "to declared"])
 @pytest.mark.parametrize("name", UPGRADES)
 def test_a_node_keeps_it_in_a_restart_and_an_upgrade(tmp_path: Path, name: str) -> None:
     old, new = map(compile_text, UPGRADES[name])
@@ -185,6 +186,7 @@ def test_a_node_keeps_it_in_a_restart_and_an_upgrade(tmp_path: Path, name: str) 
             assert till.call(module.Look(), module.Seen).paid
 
 
+@pytest.mark.ci
 def test_a_service_keeps_it_in_sqlite(tmp_path: Path) -> None:
     module = module_of(compile_text(SERVICE).protocol)
     services = {"Db": f"sqlite:///{tmp_path}/db.sqlite"}
@@ -238,7 +240,7 @@ def test_it_is_formatted_as_a_variable(tmp_path: Path) -> None:
     assert run("fmt", "--dry-run", str(saved(tmp_path, SHOP))).code == 0
 
 
-@pytest.mark.slow
+@pytest.mark.ci
 def test_it_changes_its_meaning_twice_in_a_chain_of_versions(tmp_path: Path) -> None:
     previous = saved(tmp_path, SHOP, "first"), saved(tmp_path, UPGRADES["to declared"][1], "second")
     last = saved(tmp_path, UPGRADES["to variable"][1])

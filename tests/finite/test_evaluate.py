@@ -151,7 +151,7 @@ def test_a_missing_variable_is_an_error() -> None:
         evaluate(up(A), STRUCTURE, {})
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @settings(derandomize=True, deadline=None, max_examples=examples(70))
 @given(st.randoms(use_true_random=False))
 def test_compiled_agrees_on_joins_with_shared_indexes(rng: Random) -> None:

@@ -55,6 +55,8 @@ def test_a_false_formula_is_false(variables: str, formula: str) -> None:
     assert EvaluatedVisit(found, start).run(30)[0] == Stop.BROKEN
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 @pytest.mark.parametrize("visit", [EvaluatedVisit, NativeVisit])
 @pytest.mark.parametrize(
     "formula",
@@ -151,6 +153,7 @@ def test_a_constant_function_has_few_values_for_few_arguments() -> None:
     assert model_of(CONSTANTS + " and ".join(f"({one})" for one in formulas)).properties
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("visit", [EvaluatedVisit, NativeVisit])
 def test_an_entry_that_has_changed_guards_its_key(visit: type[EvaluatedVisit]) -> None:
     code = "\n        m[2] := A\n        send M({A}) to self"
@@ -158,6 +161,7 @@ def test_an_entry_that_has_changed_guards_its_key(visit: type[EvaluatedVisit]) -
     assert visit(found, instance(found)).run(30)[0] == Stop.BROKEN
 
 
+@pytest.mark.slow
 def test_such_a_guard_can_be_proved() -> None:
     found = model(SETS, "{A} in R.ss and (forall s: set C: sent M(s) implies s in R.ss)")
     assert all(isinstance(a.outcome, Proved) for a in solve(work_of(found, ())))

@@ -120,12 +120,13 @@ def compare(kind, seeds, closed=closed):
     return flips
 
 
-@pytest.mark.default_cases("integers")
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", KINDS)
 def test_a_formula_that_becomes_false_is_found(kind):
     assert compare(kind, range(200 if kind == "plain" else 40)) > 5
 
 
+@pytest.mark.ci
 def test_one_case_stands_for_all_unused_values(monkeypatch):
     results = []
 

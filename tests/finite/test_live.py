@@ -39,6 +39,7 @@ def by_columns(rows: set[Row], columns: tuple[int, ...]) -> dict[Value, list[Row
     return found
 
 
+@pytest.mark.slow
 @settings(derandomize=True, deadline=None)
 @given(
     st.sets(ROWS),
@@ -60,6 +61,7 @@ def test_a_live_relation_is_a_set_with_its_tables(
             assert plain(table) == by_columns(rows, known)
 
 
+@pytest.mark.slow
 @settings(derandomize=True, deadline=None)
 @given(
     st.dictionaries(ROWS, st.integers(0, 3)),

@@ -2,6 +2,7 @@
 
 from itertools import combinations
 
+import pytest
 from accordant.finite.domains.order import Order, OrderTable
 from accordant.finite.fast.indexes import RelationIndex
 from hypothesis import given
@@ -22,6 +23,7 @@ def grown(places: list[float]) -> tuple[list[Order], list[list[int]]]:
     return orders, elements
 
 
+@pytest.mark.ci
 @given(INSERTIONS)
 def test_it_is_the_set_of_its_pairs(places: list[float]) -> None:
     orders, elements = grown(places)
@@ -48,6 +50,7 @@ def test_it_is_the_set_of_its_pairs(places: list[float]) -> None:
         assert order.isdisjoint(other) == pairs.isdisjoint(other)
 
 
+@pytest.mark.ci
 @given(INSERTIONS)
 def test_its_index_is_that_of_its_pairs(places: list[float]) -> None:
     orders, elements = grown(places)

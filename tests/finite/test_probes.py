@@ -64,6 +64,8 @@ def test_a_true_formula_is_true_without_a_limit(formula: str) -> None:
     assert EvaluatedVisit(found, start).run(30)[0] == Stop.DONE
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_they_are_true_in_native_code() -> None:
     found = model(*WITH_ITSELF, *ENTRIES)
     assert NativeVisit(found, instance(found)).run(30)[0] == Stop.DONE

@@ -2,6 +2,7 @@
 
 from random import Random
 
+import pytest
 from accordant.finite.evaluate import assignments, evaluate
 from accordant.finite.fast.normal_form import Normalizer
 from accordant.finite.fast.propagate import alike, propagated
@@ -34,6 +35,7 @@ from tests.thorough import examples
 A, B, C = (Var(name, NODE) for name in "abc")
 
 
+@pytest.mark.slow
 @settings(derandomize=True, deadline=None, max_examples=examples(100))
 @given(st.randoms(use_true_random=False))
 def test_it_holds_where_the_formula_holds(rng: Random) -> None:

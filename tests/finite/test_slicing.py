@@ -35,6 +35,7 @@ def scrambled(model, state, kept, rng):
     return replace(state, relations=relations, functions=functions)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["election", "consensus", "german", "consistent_broadcast"])
 def test_the_rest_of_the_state_does_not_matter(name):
     model, rng = compile_spec(f"tests/inference/protocols/{name}.accord").model, random.Random(0)

@@ -27,6 +27,8 @@ from accordant.model.validate import validate
 from tests.finite.exploring import explore
 from tests.finite.random_actions import apply_by_definition, enabled_by_definition
 
+pytestmark = pytest.mark.ci
+
 Rows = Mapping[Row, Value] | Collection[Row]
 
 ROOT = Path(__file__).parents[2]
@@ -66,11 +68,13 @@ def start(model: Model, sizes: Mapping[str, int]) -> Structure:
     return initial_structure(model, rigid)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", SIZES)
 def test_the_model_is_well_formed(name: str) -> None:
     assert validate(load(name)) == []
 
 
+@pytest.mark.slow(but=["1-specs/two_phase_commit", "2-specs/two_phase_commit"])
 @pytest.mark.parametrize("name", SIZES)
 @pytest.mark.parametrize("seed", range(3))
 def test_random_walks_agree_with_the_definition(name: str, seed: int) -> None:

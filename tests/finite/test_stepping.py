@@ -63,7 +63,7 @@ def differences(before: Structure, after: Structure) -> dict[Symbol, Change]:
     return found
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @settings(derandomize=True, deadline=None, max_examples=examples(100))
 @given(st.randoms(use_true_random=False))
 def test_updates_agree_with_recomputing_every_row(rng: Random) -> None:
@@ -78,7 +78,7 @@ def test_updates_agree_with_recomputing_every_row(rng: Random) -> None:
         structure = after
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @settings(derandomize=True, deadline=None, max_examples=examples(100))
 @given(st.randoms(use_true_random=False))
 def test_guards_agree_with_trying_every_assignment(rng: Random) -> None:

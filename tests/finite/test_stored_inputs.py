@@ -16,6 +16,8 @@ from accordant.modelcheck.random_walks import Walker
 
 from tests.compiling import compile_spec, model_of
 
+pytestmark = pytest.mark.ci
+
 NARROW = """
 protocol Narrow
 opaque Id
@@ -69,6 +71,7 @@ WRITES = {
 }
 
 
+@pytest.mark.slow
 def test_the_same_states_follow_as_when_all_inputs_are_tried(monkeypatch):
     model = model_of(NARROW)
     compare_with_trying(model, Search(model).scopes[-1], monkeypatch, walks=12)

@@ -92,6 +92,7 @@ def test_limits_leave_a_search_incomplete() -> None:
     assert len(explore(model, state, depth=0).states) == 1
 
 
+@pytest.mark.slow
 def test_paxos_keeps_its_properties_near_the_start() -> None:
     model = paxos()
     exploration = explore(
@@ -113,6 +114,7 @@ def test_acceptors_that_forget_their_promise_are_caught() -> None:
     assert found
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(4))
 def test_random_walks_agree_with_the_definition(seed: int) -> None:
     rng = Random(seed)

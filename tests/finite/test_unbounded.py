@@ -83,6 +83,8 @@ def status_of(text: str, seconds: float = 600.0) -> str:
     return status
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("recovery", "status"),
     [
@@ -98,6 +100,7 @@ def test_a_node_recovers_if_its_code_does(recovery: str, status: str) -> None:
     assert status_of(NEXT + text + READY) == status
 
 
+@pytest.mark.regression
 @pytest.mark.ci
 @pytest.mark.parametrize(
     "first",
@@ -115,6 +118,7 @@ def test_a_later_handler_has_to_wait_for_ever(first: str) -> None:
     assert status_of(handlers + text, BRIEFLY) != "happens"
 
 
+@pytest.mark.regression
 @pytest.mark.ci
 @pytest.mark.parametrize(
     ("text", "wrong"),
@@ -133,6 +137,7 @@ def test_there_is_no_greatest_value(text: str, wrong: str) -> None:
     assert status_of(f"{HIGHER}{trivial}{text}\n", BRIEFLY) != wrong
 
 
+@pytest.mark.regression
 @pytest.mark.ci
 def test_a_state_with_the_greatest_value_is_reached_and_dismissed(
     monkeypatch: pytest.MonkeyPatch,
@@ -153,6 +158,8 @@ def test_a_state_with_the_greatest_value_is_reached_and_dismissed(
     pytest.fail("no search has reached the greatest value of its instance")
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("text", "wrong"),
     [
@@ -172,18 +179,24 @@ def test_what_a_ghost_was_given_at_all_values_is_not_known_of_further_ones(
     assert status_of(f"{SWEEPING}{trivial}{text}\n", BRIEFLY) != wrong
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_further_values_have_constants_too() -> None:
     labelled = "t > Node.ticket and Node.label[t] != zero and Node.places[t, t] = zero"
     text = f"safety it: Node.other implies exists t: Ticket: {labelled}\n"
     assert status_of(LABELS + text) == "refuted"
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_values_below_a_known_one_are_all_in_the_instance() -> None:
     chain = "a < b and b < c and c < d and d < Node.ticket"
     text = f"safety four: Node.ticket = zero or (exists a, b, c, d: Ticket: {chain})\n"
     assert status_of(HIGHER + text) == "refuted"
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_what_is_stored_for_a_next_value_may_be_asked_for() -> None:
     handler = """
         if kept[count.next] is some number: ready := number = zero
@@ -199,6 +212,8 @@ def test_what_is_stored_for_a_next_value_may_be_asked_for() -> None:
     assert status_of(text) == "does not happen"
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_what_is_broken_behind_it_is_found() -> None:
     text = "safety both: (exists t: Ticket: t > Node.ticket) and not Node.stuck\n"
     assert status_of(HIGHER + text) == "refuted"

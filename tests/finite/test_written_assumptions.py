@@ -45,6 +45,7 @@ CASES = {
 }
 
 
+@pytest.mark.regression
 @pytest.mark.parametrize("case", CASES)
 def test_an_assume_loses_no_step(case):
     model = model_of(OPEN.format(**CASES[case]))

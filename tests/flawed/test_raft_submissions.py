@@ -33,7 +33,7 @@ MUTANTS = {
 """The right text, the wrong text, a single server's steps, and the claims that they violate."""
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.parametrize("name", MUTANTS)
 def test_a_mutant_violates_the_claim(name):
     right, wrong, steps, claims = MUTANTS[name]

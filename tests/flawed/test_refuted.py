@@ -68,9 +68,8 @@ def test_it_is_refuted_with_all_that_is_said_of_it(case: Case, proofs: Path) -> 
     refuted_on_the_code(case, result_on(compiled(case.path).model, case.breaks, proofs).execution)
 
 
-@pytest.mark.default_cases(
-    "money_transfer_credits_twice", "raft_no_up_to_date_check", "reliable_broadcast_minority"
-)
+@pytest.mark.ci
+@pytest.mark.slow(but=["one_phase_paxos", "paxos_volatile_promise"])
 @pytest.mark.parametrize("case", CASES, ids=lambda case: case.name)
 def test_it_is_refuted_by_an_execution_of_the_code(case: Case, proofs: Path) -> None:
     model = compiled(case.path).model

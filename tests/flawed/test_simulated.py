@@ -77,12 +77,7 @@ def test_the_correct_spec_is_clean(case: Case, tmp_path: Path) -> None:
     assert result.reached > CLEAN_SEEDS // 2  # it is not clean because nothing happens
 
 
-@pytest.mark.default_cases(
-    "linearizable_register_dirty_read", "two_phase_commit_blocking", "vector_clocks_one_ahead"
-)
-@pytest.mark.slow_cases(
-    "raft_counts_older_terms", "viewstamped_*", "three_phase_*", "logless_*", "sharded_documents_*"
-)
+@pytest.mark.slow
 @pytest.mark.parametrize("case", CORRECT, ids=lambda case: case.name)
 def test_a_few_seeds_of_the_correct_spec_are_clean(case: Case) -> None:
     code = module(case.twin_path)

@@ -46,6 +46,7 @@ def test_every_construct_is_generated():
     assert not missing, sorted(missing)
 
 
+@pytest.mark.slow
 def test_the_checks_agree():
     outcomes = [examine(seed) for seed in range(20, 26)]
     for outcome in outcomes:
@@ -64,6 +65,7 @@ PROVED = {
 }
 
 
+@pytest.mark.slow(but=["choose "])
 @pytest.mark.parametrize("words", PROVED)
 def test_a_proof_about_links_clocks_or_services_is_confirmed(words):
     outcome = examine(PROVED[words])
@@ -73,11 +75,13 @@ def test_a_proof_about_links_clocks_or_services_is_confirmed(words):
     assert words in outcome.text
 
 
+@pytest.mark.slow
 def test_a_proof_that_relies_on_a_stopped_service_is_noticed(monkeypatch):
     monkeypatch.setattr(Calls, "_is_answering", lambda *_: True)
     assert "proved and refuted" in examine(1052).findings
 
 
+@pytest.mark.regression
 def test_a_run_in_which_a_node_stays_down_does_not_refute_a_stable_claim():
     outcome = examine(1969)
     assert "on recover:\n        assume flag" in outcome.text
@@ -85,6 +89,7 @@ def test_a_run_in_which_a_node_stays_down_does_not_refute_a_stable_claim():
     assert not outcome.findings
 
 
+@pytest.mark.slow
 def test_a_hidden_lack_of_values_is_noticed(monkeypatch):
     monkeypatch.setattr(fairness, "_lacking", lambda *_: [])
     assert examine(13).findings == ["stuck in the simulator"]
@@ -106,6 +111,7 @@ COMPANIONS = {
 }
 
 
+@pytest.mark.slow(but=["imports: refuted", "upgrades: stop"])
 @pytest.mark.parametrize("result", COMPANIONS)
 def test_a_companion_agrees(result):
     outcome = examine(COMPANIONS[result])

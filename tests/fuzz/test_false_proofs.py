@@ -11,8 +11,10 @@ from tests.fuzz.cases import compiled
 from tests.fuzz.opinions import Comparison, Outcome, examine
 from tests.fuzz.run import main, totals
 
+pytestmark = pytest.mark.ci
 
-@pytest.mark.ci
+
+@pytest.mark.slow
 @pytest.mark.parametrize(("first", "count"), [(0, 15), (5800, 75), (6175, 10), (6185, 65)])
 def test_the_engines_agree(first, count):
     outcomes = [examine(seed) for seed in range(first, first + count)]
@@ -57,6 +59,7 @@ def findings(compare):
     return "\n".join(outcome.findings)
 
 
+@pytest.mark.slow
 def test_a_wrong_prover_is_noticed():
     spec = compiled(COUNTING.format("p"))
     assert not findings(lambda comparison: comparison.spec(spec))
@@ -77,6 +80,7 @@ def test_a_wrong_light_encoding_is_noticed():
     assert "false proof: the evaluator violates" in found
 
 
+@pytest.mark.slow
 def test_a_wrong_model_is_noticed():
     spec, other = compiled(COUNTING.format("p")), compiled(COUNTING.format("abs(p)"))
     found = findings(lambda comparison: comparison.spec(replace(spec, model=other.model)))
@@ -84,6 +88,7 @@ def test_a_wrong_model_is_noticed():
     assert "false proof: the interpreter violates" in found
 
 
+@pytest.mark.slow
 def test_a_wrong_abstraction_is_noticed():
     text = COUNTING.replace("+=", ":=").replace(">= 0", "= 0")
     spec, other = compiled(text.format("p")), compiled(text.format("0"))
@@ -91,7 +96,7 @@ def test_a_wrong_abstraction_is_noticed():
     assert "false proof: the evaluator violates" in found
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_stale_cache_is_noticed():
     specs = compiled(TAGS.format("")), compiled(TAGS.format(", Blue"))
     assert not findings(lambda comparison: comparison.edit(*specs))

@@ -5,7 +5,7 @@ import pytest
 from tests.fuzz.inputs import examine
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_no_stuck_run_has_a_claim_that_holds():
     outcomes = [examine(seed) for seed in (1, 2, 4, 5, 7, 8)]
     assert [outcome.findings for outcome in outcomes if outcome.findings] == []

@@ -14,7 +14,7 @@ from accordant.model.term import TRUE
 from tests.fuzz import liveness_edits
 from tests.fuzz.liveness import examine, main
 
-pytestmark = pytest.mark.ci
+pytestmark = pytest.mark.slow
 
 
 def test_no_refuted_claim_is_proved():
@@ -40,7 +40,6 @@ def test_a_wrong_rule_is_noticed(monkeypatch, rule):
     assert examine(seed, all_forms=False).findings == ["false proof"]
 
 
-@pytest.mark.ci
 def test_no_edit_with_links_clocks_or_calls_is_proved_and_refuted():
     outcomes = [liveness_edits.examine(seed) for seed in range(24)]
     for outcome in outcomes:

@@ -7,13 +7,14 @@ from tests.fuzz.migrations import examine
 
 
 @pytest.mark.ci
+@pytest.mark.slow(but=["7"])
 @pytest.mark.parametrize("seed", [6, 7])
 def test_a_random_migration_agrees_with_the_interpreter(seed):
     outcome = examine(seed, validating=False)
     assert (outcome.findings, outcome.counts["compared"]) == ([], 1)
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_the_comparison_sees_locals_that_share_a_variable(monkeypatch):
     monkeypatch.setattr(Extents, "are_disjoint", lambda *_: True)
     (finding,) = examine(7, validating=False).findings

@@ -26,7 +26,7 @@ def assert_no_finding(nesting, steps):
     assert not outcome.findings, "\n".join([outcome.text, *outcome.findings])
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.parametrize("number", range(len(BLOCKS)))
 def test_every_statement_is_nested(number):
     block = BLOCKS[number]
@@ -45,6 +45,8 @@ TRY = next(form for form in BLOCKS if form.has("keeps"))
 BINDING = [form for form in (*SIMPLE, *BLOCKS) if form.binds and form.rule != "let"]
 
 
+@pytest.mark.ci
+@pytest.mark.slow(but=["try_statement"])
 @pytest.mark.parametrize("form", BINDING, ids=lambda form: form.rule)
 def test_a_name_is_known_after_its_try(form):
     assert_no_finding(Nesting("task", (TRY, form)), steps=12)

@@ -15,7 +15,7 @@ def in_a_folder(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
 
 
-@pytest.mark.ci_cases("0", "1")
+@pytest.mark.slow(but=["0", "1"])
 @pytest.mark.parametrize("seed", range(24))
 def test_the_default_sizes_give_the_verdict_of_a_larger_instance(seed):
     spec = rare_spec(Random(seed))
@@ -24,7 +24,7 @@ def test_the_default_sizes_give_the_verdict_of_a_larger_instance(seed):
     assert claim_of(spec.text)[1]["status"] == larger
 
 
-@pytest.mark.ci_cases("0", "1")
+@pytest.mark.slow(but=["0", "1"])
 @pytest.mark.parametrize("seed", range(16))
 def test_a_claim_is_refuted_only_if_it_has_no_proof(seed):
     spec = fair_spec(Random(seed))

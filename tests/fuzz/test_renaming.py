@@ -27,7 +27,9 @@ def statuses(tmp_path, text):
     return {claim["name"]: claim["status"] for claim in claims}
 
 
-@pytest.mark.ci_cases(*(f"parked-{seed}" for seed in range(4)))
+@pytest.mark.regression(only=["parked-1"])
+@pytest.mark.ci
+@pytest.mark.slow(but=["parked-*"])
 @pytest.mark.parametrize("seed", range(4))
 @pytest.mark.parametrize("name", SPECS)
 def test_renaming_bound_variables_changes_no_verdict(tmp_path, monkeypatch, name, seed):

@@ -119,6 +119,7 @@ def test_known_histories(name: str, since: int) -> None:
     assert has_order(MODEL, operations) == right
 
 
+@pytest.mark.regression
 @pytest.mark.ci
 @given(histories(), st.sampled_from((0, SINCE_1970)))
 @settings(max_examples=400, deadline=None)
@@ -129,6 +130,7 @@ def test_agrees_with_trying_every_order(operations: list[Operation], since: int)
     assert not isinstance(verdict, Unknown)
 
 
+@pytest.mark.slow
 @given(histories())
 @settings(max_examples=200, deadline=None)
 def test_the_order_is_one(operations: list[Operation]) -> None:
@@ -144,6 +146,7 @@ def test_the_order_is_one(operations: list[Operation]) -> None:
             assert operation.pending or result == operation.result
 
 
+@pytest.mark.slow
 @given(histories(5))
 @settings(max_examples=300, deadline=None)
 def test_a_shrunk_window_is_illegal_by_itself(operations: list[Operation]) -> None:
@@ -155,6 +158,7 @@ def test_a_shrunk_window_is_illegal_by_itself(operations: list[Operation]) -> No
             assert not has_order(MODEL, window.operations, start)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("keys", "clients", "lost"), [(100, 10, 0.0), (100, 10, 0.02), (50, 50, 0.0), (1, 4, 0.0)]
 )
@@ -163,6 +167,7 @@ def test_large_histories(keys: int, clients: int, lost: float) -> None:
     assert isinstance(check(MODEL, operations), Linearizable)
 
 
+@pytest.mark.ci
 def test_one_wrong_result_among_many_is_found_and_its_window_is_small() -> None:
     operations = linearizable(7, 4000, keys=50, clients=10)
     reads = [i for i, o in enumerate(operations) if o.name == "get"]
@@ -260,6 +265,7 @@ def test_equal_concurrent_operations_are_not_tried_in_every_order():
     assert Search(Counting(), [*late_first, Operation("r", "get", (), 4, 5, 1)]).run(5000)
 
 
+@pytest.mark.slow
 def test_the_search_for_a_linear_model_finds_an_order_whenever_there_is_one():
     class Recorded:
         initial = 0

@@ -3,6 +3,7 @@
 from itertools import combinations, permutations
 from random import Random
 
+import pytest
 from accordant_runtime.history.check import Illegal, Linearizable, check
 from accordant_runtime.history.model import KeyValue
 from accordant_runtime.history.operation import Operation
@@ -52,6 +53,8 @@ def explains(history, order):
     return True
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_the_verdict_agrees_with_trying_all_orders():
     random, verdicts = Random(0), set()
     for _ in range(400):

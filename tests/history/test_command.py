@@ -94,6 +94,8 @@ def test_a_register_in_every_notation(notation, history, status):
     assert check(history, NOTATIONS[notation], model="register").status == status
 
 
+@pytest.mark.ci
+@pytest.mark.slow(but=["*-2-*", "*-options5"])
 @pytest.mark.parametrize(
     ("history", "last", "wrong", "options"),
     [
@@ -126,6 +128,8 @@ def test_the_last_result_decides(history, last, wrong, options):
     assert check(f"{history} -> {wrong}", **options).status == "violation"
 
 
+@pytest.mark.ci
+@pytest.mark.slow(but=["options0"])
 @pytest.mark.parametrize("options", [{"model": "kv"}, {"spec": SPECS / "key_value.accord"}])
 def test_keys_are_kept_apart(options):
     history = events('0 put "a" -> null; 0 put "b" -> null; 1 get -> "a"')
@@ -190,6 +194,7 @@ def test_bad_input_is_located(text, message):
     assert message in result.err
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("options", "message"),
     [
@@ -206,11 +211,15 @@ def test_a_model_that_does_not_fit(options, message):
         check("0 dequeue -> 1", **options)
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_a_value_must_have_its_type():
     with pytest.raises(accordant.UsageError, match="h:1: `item` of `Enqueue`"):
         check("0 enqueue null -> null", spec=SPECS / "queue.accord")
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 @pytest.mark.parametrize("result", ["false", '"failed"'])
 def test_a_refusal_is_not_read_as_a_success(result):
     Path("x.accord").write_text(

@@ -100,6 +100,8 @@ def test_so_are_the_opaque_values_of_a_spec(case):
     assert checked(written_and_read(*case), **spec()).status == status
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("type_", "right", "wrong", "message"),
     [

@@ -10,6 +10,7 @@ from hypothesis import HealthCheck, given, settings
 from tests.history.generating import histories
 
 
+@pytest.mark.slow
 @given(histories())
 @settings(suppress_health_check=[HealthCheck.function_scoped_fixture])
 def test_what_was_written_is_read(tmp_path: Path, operations: list[Operation]) -> None:

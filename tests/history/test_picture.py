@@ -2,6 +2,7 @@
 
 import xml.etree.ElementTree as ET
 
+import pytest
 from accordant_runtime.history.check import Illegal, check
 from accordant_runtime.history.model import KeyValue
 from accordant_runtime.history.operation import Operation
@@ -63,6 +64,7 @@ def test_operations_of_a_client_that_do_not_overlap_are_in_one_row() -> None:
     assert len(rows) == 1
 
 
+@pytest.mark.slow
 @given(histories(5))
 @settings(max_examples=150, deadline=None)
 def test_every_picture_is_well_formed_and_every_bar_holds_its_text(

@@ -18,6 +18,8 @@ from tests.host.modules import GENERATED, generated
 from tests.host.nodes import Process, connected, nodes
 from tests.runtime.building import module_of, module_path
 
+pytestmark = pytest.mark.ci
+
 JUDGED = Path(__file__).parent / "judged.accord"
 FLEXIBLE = generated("flexible_paxos")
 HEIRS_SPEC = Path(__file__).parent / "heirs.accord"
@@ -40,7 +42,7 @@ def judged(directory: Path, lie: str) -> AbstractContextManager[dict[str, Proces
     return nodes(directory, modules, dict.fromkeys(config.nodes, config))
 
 
-@pytest.mark.ci
+@pytest.mark.regression
 def test_a_faulty_node_cannot_speak_as_another_role(tmp_path: Path) -> None:
     with judged(tmp_path, "broadcast(self.cluster.node, Verdict(Round(7)))") as found:
         connected(found)
@@ -57,7 +59,7 @@ def test_a_faulty_node_cannot_speak_as_another_role(tmp_path: Path) -> None:
 # --- the same cluster ----------------------------------------------------------------------------
 
 
-@pytest.mark.ci
+@pytest.mark.regression
 def test_two_that_differ_in_a_parameter_do_not_talk_and_both_say_so(tmp_path: Path) -> None:
     """The learner's file says other quorums than that of the acceptor; each is valid by itself."""
     config, sockets = configure(
@@ -76,7 +78,7 @@ def test_two_that_differ_in_a_parameter_do_not_talk_and_both_say_so(tmp_path: Pa
         assert found["a1"].logged("refused by peer", peer="l1")["reason"] == told
 
 
-@pytest.mark.ci
+@pytest.mark.regression
 def test_two_that_differ_in_the_members_do_not_talk(tmp_path: Path) -> None:
     config, sockets = configure(
         FLEXIBLE, {"Proposer": 1, "Acceptor": 3, "Learner": 1, "q1": 2, "q2": 2}
@@ -92,6 +94,7 @@ def test_two_that_differ_in_the_members_do_not_talk(tmp_path: Path) -> None:
         assert "its nodes of the role Acceptor: a1 a2 a3, this node's: a1 a2" in told
 
 
+@pytest.mark.regression
 def test_two_that_differ_in_constants_of_which_something_is_assumed_do_not_talk(
     tmp_path: Path,
 ) -> None:
@@ -130,7 +133,7 @@ def reordered(config: ClusterConfig) -> ClusterConfig:
     return replace(config, nodes=dict(reversed(list(config.nodes.items()))))
 
 
-@pytest.mark.ci
+@pytest.mark.regression
 def test_the_order_of_lines_in_the_cluster_file_means_nothing(tmp_path: Path) -> None:
     config, sockets = configure(HEIRS, {"Server": 2})
     for socket in sockets.values():
@@ -144,7 +147,7 @@ def test_the_order_of_lines_in_the_cluster_file_means_nothing(tmp_path: Path) ->
             assert leader(again["s1"]) == "s1"
 
 
-@pytest.mark.ci
+@pytest.mark.regression
 def test_data_from_before_that_rule_keeps_its_meaning(tmp_path: Path) -> None:
     """Such data does not say who owns `zero`: it was the first node of the cluster file."""
     config, sockets = configure(HEIRS, {"Server": 2})
@@ -177,7 +180,7 @@ def test_data_from_before_that_rule_keeps_its_meaning(tmp_path: Path) -> None:
 # --- numbers -------------------------------------------------------------------------------------
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_faulty_node_cannot_take_all_numbers(tmp_path: Path) -> None:
     """It says that it has begun the last round that 63 bits hold; honest nodes go on from there."""
     last = 2**63 - 1

@@ -41,6 +41,8 @@ def put(config, data, key):
     return asyncio.run(main())
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_data_is_created_once(config, tmp_path):
     data = tmp_path / "data"
     with pytest.raises(StorageError, match="holds no data of n1"):
@@ -74,6 +76,8 @@ def test_an_interrupted_creation_can_be_repeated(config, tmp_path):
     assert put(config, tmp_path, "a")[0] == {"a"}
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_a_cluster_file_without_the_setting_remembers_that_a_node_has_run(config, tmp_path):
     path = tmp_path / "cluster.toml"
     path.write_text(dump_config(replace(config, require_init=None)))
@@ -88,6 +92,8 @@ def test_a_cluster_file_without_the_setting_remembers_that_a_node_has_run(config
     assert put(config, tmp_path / "data", "d")[0] == {"d"}
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 @pytest.mark.parametrize("advice", ["start the others", "require_init = false"])
 def test_a_new_replica_takes_no_step_until_it_has_met_the_others(tmp_path, advice):
     """n3 may be the only one that knows of an earlier disk of n1."""
@@ -126,6 +132,8 @@ def test_the_setting_is_a_boolean(config, tmp_path):
         read_config(path)
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 @pytest.mark.parametrize("file_lost", [False, True])
 def test_a_local_cluster_creates_data_only_when_it_is_new(tmp_path, file_lost):
     async def up():

@@ -112,6 +112,7 @@ def test_renewal_changes_only_the_period_and_only_of_what_the_ca_signed(tmp_path
         make_node(tmp_path, "s2")
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("run", [asyncio.run, uvloop.run])
 def test_a_reload_serves_the_renewed_certificate(tmp_path: Path, run: Callable[..., None]) -> None:
     certs = tmp_path / "certs"
@@ -138,6 +139,7 @@ def test_a_reload_serves_the_renewed_certificate(tmp_path: Path, run: Callable[.
     run(body())
 
 
+@pytest.mark.ci
 def test_a_reload_replaces_the_ca_in_every_context(tmp_path: Path) -> None:
     old, new = issue(tmp_path / "certs"), issue(tmp_path / "new")
     both = tmp_path / "both.pem"
@@ -167,6 +169,7 @@ def test_a_reload_replaces_the_ca_in_every_context(tmp_path: Path) -> None:
     asyncio.run(body())
 
 
+@pytest.mark.ci
 def test_a_node_warns_before_expiry_and_until_the_renewal(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -197,6 +200,7 @@ def test_a_node_warns_before_expiry_and_until_the_renewal(
     asyncio.run(body())
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("run", [asyncio.run, uvloop.run])
 def test_a_rejected_client_is_denied_access(tmp_path: Path, run: Callable[..., None]) -> None:
     files, other = issue(tmp_path / "certs"), issue(tmp_path / "other")

@@ -15,6 +15,8 @@ from accordant_runtime.wire.hello import FOREIGN
 
 from tests.host.test_members import Site, run, until
 
+pytestmark = pytest.mark.ci
+
 ALL = "r1 r2 r3"
 
 
@@ -39,7 +41,8 @@ async def refused(host: Any, *peers: str) -> None:
     await until(lambda: all(host._peers.refusals.get(peer) == FOREIGN for peer in peers))
 
 
-@pytest.mark.default_cases("r1", "r4")
+@pytest.mark.regression(only=["r4"])
+@pytest.mark.slow(but=["r4"])
 @pytest.mark.parametrize("stranger", ["r1", "r2", "r4"])
 def test_a_node_with_another_clusters_addresses_is_refused(tmp_path: Path, stranger: str) -> None:
     async def test(ours: Site, theirs: Site) -> None:
@@ -59,6 +62,7 @@ def test_a_node_with_another_clusters_addresses_is_refused(tmp_path: Path, stran
     both(tmp_path, test)
 
 
+@pytest.mark.regression
 def test_a_foreign_node_at_a_members_address_is_refused_by_all(tmp_path: Path) -> None:
     async def test(ours: Site, theirs: Site) -> None:
         await ours.found(ALL)
@@ -78,6 +82,7 @@ def test_a_foreign_node_at_a_members_address_is_refused_by_all(tmp_path: Path) -
     both(tmp_path, test)
 
 
+@pytest.mark.regression
 def test_nodes_that_never_met_tell_by_a_third_that_they_are_foreign(tmp_path: Path) -> None:
     async def test(ours: Site, theirs: Site) -> None:
         for site, names in ((ours, "r2 r3"), (theirs, "r1 r3")):
@@ -93,6 +98,7 @@ def test_nodes_that_never_met_tell_by_a_third_that_they_are_foreign(tmp_path: Pa
     both(tmp_path, test)
 
 
+@pytest.mark.regression
 def test_two_wiped_nodes_that_have_met_each_other_still_stop(tmp_path: Path) -> None:
     async def test(site: Site) -> None:
         await site.found(ALL)

@@ -30,6 +30,7 @@ async def work(host, name, numbers):
         gc.enable()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", GROWTH.REQUESTS)
 def test_work_at_ten_times_the_size(tmp_path, name):
     async def main():

@@ -23,6 +23,7 @@ sys.exit(main())
 
 
 @pytest.mark.ci
+@pytest.mark.slow(but=["*-words1-*"])
 @pytest.mark.parametrize(
     ("command", "words", "module"),
     [

@@ -33,6 +33,7 @@ SHARDS = generated("shard_transfer")
 ONE_EACH = {"Proposer": 1, "Acceptor": 1, "Learner": 1}
 
 
+@pytest.mark.slow
 def test_paxos_decides(tmp_path: Path) -> None:
     async def main() -> None:
         apps: dict[str, Recorder] = {}
@@ -141,6 +142,7 @@ def test_what_arrives_together_is_one_commit(tmp_path: Path) -> None:
     asyncio.run(main())
 
 
+@pytest.mark.ci
 def test_what_needs_no_disk_is_sent_before_the_commit(tmp_path: Path) -> None:
     ahead: Any = module_of(Path(__file__).parent / "ahead.accord")
     trace = tmp_path / "trace"
@@ -215,6 +217,7 @@ class FailingStore(SqliteStore):
         super().commit(writes, incarnation)
 
 
+@pytest.mark.ci
 def test_nothing_leaves_when_the_disk_fails(tmp_path: Path) -> None:
     async def main() -> None:
         apps: dict[str, Recorder] = {}
@@ -270,6 +273,7 @@ def test_a_trace_that_cannot_be_ended_is_a_failure_and_named(tmp_path: Path) -> 
     assert "exception" not in line
 
 
+@pytest.mark.ci
 def test_an_application_that_raises_ends_the_node(tmp_path: Path) -> None:
     async def main() -> None:
         def broken(_: object) -> None:
@@ -320,6 +324,7 @@ def test_a_node_that_waits_for_its_application_says_so(
     ]
 
 
+@pytest.mark.ci
 def test_a_question_without_an_application_is_told(tmp_path: Path) -> None:
     async def main() -> None:
         async with running(COMMIT, {"Participant": 1}, tmp_path) as hosts:
@@ -394,6 +399,7 @@ def test_a_request_that_does_not_fit_is_refused_and_changes_nothing(tmp_path: Pa
     asyncio.run(main())
 
 
+@pytest.mark.ci
 def test_applications_exchange_bytes(tmp_path: Path) -> None:
     async def main() -> None:
         apps: dict[str, Recorder] = {}
@@ -426,6 +432,7 @@ class ForgetfulStore(SqliteStore):
         self.commits += 1
 
 
+@pytest.mark.slow
 def test_small_messages_keep_arriving_while_a_large_one_travels(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -467,6 +474,8 @@ def test_small_messages_keep_arriving_while_a_large_one_travels(
     assert max(Counter(small_before[:pieces]).values()) <= most
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 @pytest.mark.parametrize("size", [10, 2 * 1024 * 1024])
 def test_a_message_of_any_size_waits_for_the_application(tmp_path: Path, size: int) -> None:
     class Preparing(Recorder):
@@ -492,6 +501,7 @@ def test_a_message_of_any_size_waits_for_the_application(tmp_path: Path, size: i
     asyncio.run(main())
 
 
+@pytest.mark.slow
 def test_a_large_message_that_is_repeated_does_not_pile_up(tmp_path: Path) -> None:
     async def main() -> None:
         config, sockets = configure(SHARDS, {"Node": 2})
@@ -579,6 +589,7 @@ def test_an_address_in_use_is_told(tmp_path: Path) -> None:
 # --- what a node has to do with itself ------------------------------------------------------------
 
 
+@pytest.mark.ci
 def test_what_a_node_sends_itself_belongs_to_the_same_batch(tmp_path: Path) -> None:
     chain: Any = module_of(Path(__file__).parent / "chain.accord")
 

@@ -73,6 +73,7 @@ def failing(*, after: bool) -> tuple[Any, list[bool]]:
     return Failing, armed
 
 
+@pytest.mark.ci
 @on_nodes()
 async def test_messages_wait_for_a_receiver_and_survive_their_sender(nodes: Nodes) -> None:
     await nodes.start("n1")
@@ -89,6 +90,8 @@ async def test_messages_wait_for_a_receiver_and_survive_their_sender(nodes: Node
     await has(nodes, "n2", range(3001))
 
 
+@pytest.mark.ci
+@pytest.mark.slow(but=["2"])
 @pytest.mark.parametrize("seed", range(3))
 @on_nodes(3, batch_limit=7, frame_limit=300)
 async def test_kills_and_broken_connections(nodes: Nodes, seed: int) -> None:
@@ -116,6 +119,7 @@ async def test_kills_and_broken_connections(nodes: Nodes, seed: int) -> None:
             assert [number for number in log.log if number in items] == items
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("after", [False, True])
 @on_nodes()
 async def test_a_send_happens_exactly_if_its_commit_does(nodes: Nodes, after: bool) -> None:
@@ -134,6 +138,7 @@ async def test_a_send_happens_exactly_if_its_commit_does(nodes: Nodes, after: bo
     await has(nodes, "n2", [0, 1, 2] if after else [0, 2])
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("after", [False, True])
 @on_nodes()
 async def test_nothing_of_a_consuming_step_precedes_its_commit(nodes: Nodes, after: bool) -> None:
@@ -165,6 +170,7 @@ async def test_a_question_does_not_commit_the_message_that_asks_it(nodes: Nodes)
     await has(nodes, "n2", [0, 99])
 
 
+@pytest.mark.ci
 @on_nodes()
 async def test_an_ignored_message_is_consumed_for_good(nodes: Nodes) -> None:
     await nodes.start("n1", "n2")
@@ -210,6 +216,7 @@ async def test_messages_to_oneself_survive_a_crash(nodes: Nodes) -> None:
     await has(nodes, "n1", range(4))
 
 
+@pytest.mark.ci
 @on_nodes()
 async def test_large_messages_are_not_overtaken(nodes: Nodes) -> None:
     values = [b"a" * (5 * LARGE), "small", "b" * 300_000, b"c" * LARGE, b"c" * LARGE, "last"]
@@ -224,6 +231,7 @@ async def test_large_messages_are_not_overtaken(nodes: Nodes) -> None:
     await eventually(lambda: not [*(nodes.directory / "n1").glob("value-*")])
 
 
+@pytest.mark.ci
 @on_nodes(3)
 async def test_an_oversized_message_blocks_only_its_link(nodes: Nodes) -> None:
     await nodes.start("n1")
@@ -244,6 +252,7 @@ async def test_an_oversized_message_blocks_only_its_link(nodes: Nodes) -> None:
     await has(nodes, "n2", range(3))
 
 
+@pytest.mark.ci
 @on_nodes()
 async def test_a_message_that_cannot_be_encoded_is_kept(
     nodes: Nodes, monkeypatch: pytest.MonkeyPatch
@@ -275,6 +284,7 @@ async def test_a_number_that_is_ahead_waits(nodes: Nodes, monkeypatch: pytest.Mo
     await has(nodes, "n2", [99, 1])
 
 
+@pytest.mark.ci
 @on_nodes()
 async def test_a_message_that_the_application_refuses_is_offered_again(nodes: Nodes) -> None:
     asked: list[int] = []
@@ -293,6 +303,7 @@ async def test_a_message_that_the_application_refuses_is_offered_again(nodes: No
     assert asked == [0, 0, 0, 1]
 
 
+@pytest.mark.slow
 @on_nodes(outbox_limit=LIMIT)
 async def test_requests_wait_for_a_dead_peer(nodes: Nodes) -> None:
     await nodes.start("n1")
@@ -311,6 +322,7 @@ async def test_requests_wait_for_a_dead_peer(nodes: Nodes) -> None:
     assert requests[-1].cancelled()
 
 
+@pytest.mark.ci
 @on_nodes(outbox_limit=LIMIT)
 async def test_messages_wait_too_when_an_outbox_is_full(nodes: Nodes) -> None:
     await nodes.start("n1")
@@ -325,6 +337,7 @@ async def test_messages_wait_too_when_an_outbox_is_full(nodes: Nodes) -> None:
     await eventually(lambda: nodes["n1"].code.copied == 2000)
 
 
+@pytest.mark.ci
 @on_nodes(outbox_limit=LIMIT)
 async def test_two_full_nodes_do_not_wait_for_each_other(nodes: Nodes) -> None:
     for id, other in (("n1", "n2"), ("n2", "n1")):
@@ -336,6 +349,7 @@ async def test_two_full_nodes_do_not_wait_for_each_other(nodes: Nodes) -> None:
     assert nodes.logged("backpressure")
 
 
+@pytest.mark.ci
 @on_nodes(outbox_limit=LIMIT)
 async def test_a_peer_that_claims_to_be_full_cannot_exhaust_memory(nodes: Nodes) -> None:
     await nodes.start("n1")
@@ -357,6 +371,7 @@ def run_of(first: int, data: bytes) -> bytes:
     return frame(RUN, RUN_HEADER.pack(0, 0, first) + data)
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("data", "reason"),
     [
@@ -388,6 +403,7 @@ async def test_a_faulty_peer_loses_only_its_connection(
     await has(nodes, "n2", [0, 1])
 
 
+@pytest.mark.ci
 @on_nodes()
 async def test_a_peer_cannot_send_beyond_its_window(nodes: Nodes) -> None:
     await nodes.start("n1", "n2")
@@ -399,6 +415,7 @@ async def test_a_peer_cannot_send_beyond_its_window(nodes: Nodes) -> None:
     assert "beyond its window" in nodes.logged("refused")[0]["reason"]
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("stale", ["n1", "n2"])
 @on_nodes()
 async def test_an_old_copy_of_one_end_is_refused(nodes: Nodes, stale: str) -> None:
@@ -413,6 +430,7 @@ async def test_an_old_copy_of_one_end_is_refused(nodes: Nodes, stale: str) -> No
     assert "is an old copy" in nodes.logged("refused")[0]["reason"]
 
 
+@pytest.mark.ci
 @on_nodes()
 async def test_a_peer_with_a_new_disk_gets_nothing(nodes: Nodes) -> None:
     await nodes.start("n1", "n2")
@@ -430,6 +448,7 @@ async def test_a_peer_with_a_new_disk_gets_nothing(nodes: Nodes) -> None:
     await has(nodes, "n2", [0, 1])
 
 
+@pytest.mark.ci
 @on_nodes()
 async def test_injected_faults_respect_the_declarations(nodes: Nodes) -> None:
     await nodes.start("n1", "n2", kind=MessageFaultHost)

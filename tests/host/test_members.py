@@ -22,6 +22,8 @@ from accordant_runtime.wire.calls import AccessDenied
 from benchmarks.ports import free_port
 from tests.runtime.building import module_of
 
+pytestmark = pytest.mark.ci
+
 SHOPS = """protocol Shops
 opaque Order
 request Place(order: Order)

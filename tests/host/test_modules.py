@@ -38,7 +38,7 @@ CASES = {name: one for name, one in zip(PATHS, MODULES, strict=True) if not serv
 CASES["all_constructs"] = module_of(ALL_CONSTRUCTS)
 
 
-@pytest.mark.default_cases("consistent_hashing")
+@pytest.mark.slow
 @pytest.mark.parametrize("module", CASES.values(), ids=list(CASES))
 def test_a_real_cluster(module: Module, tmp_path: Path) -> None:
     run_as_processes_do(run(module, tmp_path))

@@ -91,6 +91,7 @@ def test_the_clock_does_not_go_back_with_the_wall_clock(
     nodes.run(body)
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("restart", [False, True])
 def test_a_timer_waits_for_the_nodes_clock(tmp_path: Path, restart: bool) -> None:
     nodes, clock = Nodes(M, {"Node": 1}, tmp_path), Manual()
@@ -133,6 +134,7 @@ def test_a_small_excess_adds_up_to_an_alarm(rate: float, sign: int) -> None:
     assert sign * next(filter(None, excesses)) > 0
 
 
+@pytest.mark.ci
 def test_peers_report_a_clock_that_breaks_the_bound(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -60,6 +60,7 @@ def host(data, app=None, own="own", log=None):
     return Host(M, "n1", config, data, app, listener=bound(), logger=logger, options=options)
 
 
+@pytest.mark.regression
 @pytest.mark.ci
 @settings(max_examples=25, deadline=None)
 @given(st.lists(VALUES, min_size=10, max_size=30))

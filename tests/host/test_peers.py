@@ -350,6 +350,7 @@ def test_what_was_sent_before_there_was_a_connection_arrives_after_the_hello(
     asyncio.run(main())
 
 
+@pytest.mark.ci
 def test_a_peer_waits_while_the_inbox_is_full(tmp_path: Path) -> None:
     async def main() -> None:
         async with one_node(tmp_path, inbox_limit=20, batch_limit=5) as (host, _):
@@ -449,7 +450,7 @@ async def survive(directory: Path, count: int) -> None:
         await closed(other)
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_malformed_input_changes_nothing(tmp_path: Path) -> None:
     asyncio.run(survive(tmp_path, 2000))
 

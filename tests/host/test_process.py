@@ -28,6 +28,8 @@ from tests.host.modules import GENERATED, generated
 from tests.host.traces import read, replay
 from tests.processes import started
 
+pytestmark = pytest.mark.ci
+
 ROOT = Path(__file__).parents[2]
 SHARDS = generated("shard_transfer")
 MODULE = GENERATED / "shard_transfer.py"
@@ -101,6 +103,7 @@ def stored(directory: Path) -> dict[tuple[str, tuple[object, ...]], object]:
 COUNTING = ("--app", "tests.host.applications:Counting", "--log-level", "warning")
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(not Path("/dev/full").exists(), reason="needs a device that is full")
 def test_a_log_that_has_no_room_costs_its_lines_alone(tmp_path: Path) -> None:
     cluster_file(tmp_path)
@@ -116,7 +119,6 @@ def test_a_log_that_has_no_room_costs_its_lines_alone(tmp_path: Path) -> None:
         assert node.wait() == 0
 
 
-@pytest.mark.ci
 def test_what_was_acknowledged_survives_sigkill(tmp_path: Path) -> None:
     cluster_file(tmp_path)
     trace = tmp_path / "n1.trace"
@@ -142,6 +144,7 @@ def test_what_was_acknowledged_survives_sigkill(tmp_path: Path) -> None:
     assert last - 1 <= durable["value", ("k",)].value <= last
 
 
+@pytest.mark.slow
 def test_sigterm_stops_gracefully(tmp_path: Path) -> None:
     cluster_file(tmp_path, metrics=True)
     trace = tmp_path / "n1.trace"
@@ -176,6 +179,7 @@ def test_sigterm_stops_gracefully(tmp_path: Path) -> None:
     assert int(numbers[-1]) <= int(str(durable["value", ("k",)]))
 
 
+@pytest.mark.slow
 def test_a_failure_is_exit_code_1(tmp_path: Path) -> None:
     cluster_file(tmp_path)
     code, text = fails(tmp_path, "--app", "tests.host.applications:Raising")
@@ -184,6 +188,7 @@ def test_a_failure_is_exit_code_1(tmp_path: Path) -> None:
     assert failed["reason"] == "RuntimeError: raised on purpose"
 
 
+@pytest.mark.slow(but=["forgotten-*"])
 @pytest.mark.parametrize(
     ("app", "reason"),
     [
@@ -205,6 +210,7 @@ def test_an_application_that_does_not_start_is_named(tmp_path: Path, app: str, r
     assert re.fullmatch(f"the application {name} failed to start: {reason}", failed["reason"])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGINT])
 def test_a_node_can_be_stopped_while_its_application_starts(
     tmp_path: Path, number: signal.Signals
@@ -217,6 +223,7 @@ def test_a_node_can_be_stopped_while_its_application_starts(
         assert node.wait(timeout=30) == 0
 
 
+@pytest.mark.slow
 def test_a_second_signal_ends_a_node_whose_application_does_not_stop(tmp_path: Path) -> None:
     cluster_file(tmp_path)
     with process(tmp_path, "--app", "tests.host.applications:Staying") as node:
@@ -250,6 +257,7 @@ def test_the_key_value_service_needs_raft(tmp_path: Path) -> None:
     assert told == (2, f"accordant: {problem}\n")
 
 
+@pytest.mark.slow
 def test_a_cluster_file_that_does_not_fit_is_named(tmp_path: Path) -> None:
     path = cluster_file(tmp_path)
     path.write_text(path.read_text().replace('role = "Node"', 'role = "Noode"'))
@@ -257,10 +265,7 @@ def test_a_cluster_file_that_does_not_fit_is_named(tmp_path: Path) -> None:
     assert fails(tmp_path) == (2, f"accordant: {path}: {problem}\n")
 
 
-@pytest.mark.slow_cases("*")
-@pytest.mark.default_cases(
-    "change2-cannot use /dev/null", "change5-cannot import nowhere", "change8---log-level"
-)
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("change", "text"),
     [

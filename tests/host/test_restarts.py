@@ -20,6 +20,7 @@ role Node single:
 """
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("remembers", [True, False])
 def test_a_paused_node_goes_on_only_if_its_application_remembers(tmp_path, remembers):
     module, first, second = build(MARKED), Recorder(), Recorder()

@@ -97,6 +97,7 @@ def test_without_tls_a_caller_on_another_machine_is_no_administrator(tmp_path, m
     asyncio.run(main())
 
 
+@pytest.mark.ci
 def test_bad_input_is_refused_and_the_node_continues(tmp_path):
     async def main():
         async with node(tmp_path) as (host, address):

@@ -58,6 +58,7 @@ def test_a_wrong_table_is_refused(tmp_path: Path, table: str, text: str) -> None
         read(tmp_path, table).cluster(M)
 
 
+@pytest.mark.ci
 def test_nodes_and_their_data_have_to_agree(tmp_path: Path) -> None:
     nodes = Nodes(M, {"Node": 2}, tmp_path, trace=tmp_path / "trace")
 
@@ -83,6 +84,7 @@ def test_nodes_and_their_data_have_to_agree(tmp_path: Path) -> None:
     assert header["shared"] == {"founders": ["n1", "n2"], "leader": ["n2"], "motto": None}
 
 
+@pytest.mark.ci
 def test_a_local_cluster_keeps_its_values(tmp_path: Path) -> None:
     def up(name: str, **shared: object) -> Any:
         (tmp_path / name).mkdir(exist_ok=True)

@@ -38,6 +38,7 @@ def authority(directory: Path) -> TlsFiles:
     return files
 
 
+@pytest.mark.slow
 def test_a_cluster_decides_over_tls(tmp_path: Path) -> None:
     files = authority(tmp_path / "certs")
 
@@ -97,6 +98,7 @@ def context(ca: Path, certificate: Path | None) -> ssl.SSLContext:
     return made
 
 
+@pytest.mark.ci
 def test_who_has_no_certificate_or_anothers_is_refused(tmp_path: Path) -> None:
     files = authority(tmp_path / "certs")
     make_client(tmp_path / "certs", "alice")

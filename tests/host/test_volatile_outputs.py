@@ -40,6 +40,8 @@ def host(module, data, app):
     return Host(module, id, config, data, app, listener=listener)
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_raft_applies_in_order_after_a_crash(tmp_path):
     class Crashing(Recorder):
         def output(self, output):
@@ -90,6 +92,7 @@ def test_marking_an_output_does_not_strand_data():
     assert build(MIXED).SPEC_SHA256 == build(plain).SPEC_SHA256
 
 
+@pytest.mark.slow
 def test_the_simulator_finds_a_property_that_needs_the_output():
     declaration = "output Shipped(order: Order)"
     text = (ROOT / "tests/cluster/outbox.accord").read_text()

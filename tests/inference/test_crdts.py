@@ -16,6 +16,8 @@ from tests.compiling import ROOT
 from tests.deciding import decide_claims
 from tests.inference.patiently import CHECK, infer
 
+pytestmark = pytest.mark.ci
+
 FOLDER = ROOT / "tests/inference/crdts"
 COVERED_ELSEWHERE = {
     "or_set_vectors",  # has a test of its own
@@ -58,7 +60,7 @@ def test_a_bundled_spec_is_proved_from_safety_alone(name):
     assert_proved(bare(ROOT / f"specs/{name}.accord"))
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_merge_that_revives_removed_elements_is_not_proved():
     found = infer(
         compiled("or_set_vectors", " where d.number > clock[d.origin]", " where true").model

@@ -42,6 +42,7 @@ def test_a_step_is_found_where_the_search_for_executions_has_one(name: str) -> N
     assert answers == {True, False}
 
 
+@pytest.mark.ci
 def test_a_state_has_nothing_in_it_without_a_need() -> None:
     model = registration()
     steps = StepSolver(model, smallest(model), Deadline(None))

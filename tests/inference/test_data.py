@@ -19,6 +19,8 @@ from tests.inference.patiently import infer
 from tests.inference.specimens import smallest
 from tests.inference.test_integers import compiled, printed_truths, statuses
 
+pytestmark = pytest.mark.ci
+
 SLOW = [
     "acknowledged",
     "chain",
@@ -62,6 +64,7 @@ def test_it_is_proved_from_safety_alone(name):
         ]
 
 
+@pytest.mark.slow
 def test_a_follower_that_takes_any_batch_is_not_proved():
     flawed = PATHS["mirror"].read_text().replace("offset = len(log) and ", "")
     found = find(compiled(flawed).model)
@@ -171,7 +174,7 @@ role Table single:
     assert miner.candidates
 
 
-@pytest.mark.slow
+@pytest.mark.slow(but=["len"])
 @pytest.mark.parametrize("name", ["len", "is_prefix"])
 def test_lemmas_avoid_a_function_that_the_spec_redefines(name):
     text = f"""protocol Copy
@@ -228,7 +231,7 @@ def round_trip(text, count=30):
     )
 
 
-@pytest.mark.slow
+@pytest.mark.slow(but=["locks"])
 @pytest.mark.parametrize("name", ["clocks", "entries", "locks", "operations", "shelves"])
 def test_printed_invariants_compile_and_mean_the_same(name):
     assert round_trip(PATHS[name].read_text()) == {True, False}

@@ -20,6 +20,7 @@ def test_states_are_chosen_from_a_column(ones: int, zeros: int) -> None:
     assert all(bits >> number & 1 for number in chosen)
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("directed", [True, False])
 def test_what_a_sample_has_missed_is_seen_in_other_states(directed: bool) -> None:
     """Where only first states were seen, nothing was sent."""

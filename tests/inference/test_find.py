@@ -12,6 +12,8 @@ from tests.compiling import compile_spec
 from tests.deciding import decide_claims
 from tests.inference.specimens import ALARM, GREEDY, REGISTRATION, TICKETS, TOKEN, registration
 
+pytestmark = pytest.mark.ci
+
 
 def found(text: str, native: bool = True) -> Found:
     return find(registration(text), Options(seconds=600.0, states=500, native=native))
@@ -22,6 +24,7 @@ def proved(text: str) -> bool:
     return all(p.status == "proved" for p in decide_claims(registration(text), options).properties)
 
 
+@pytest.mark.slow(but=["True"])
 @pytest.mark.parametrize("native", [True, False])
 def test_what_is_missing_is_found(native: bool) -> None:
     result = found(REGISTRATION, native)
@@ -46,6 +49,7 @@ def test_an_attempt_that_leads_nowhere_is_followed_by_another(
     assert found(REGISTRATION).complete
 
 
+@pytest.mark.slow
 def test_what_is_false_is_not_explained_away() -> None:
     result = found(GREEDY)
     assert not result.complete
@@ -68,6 +72,7 @@ def test_invariants_are_merged_and_called_by_what_they_say() -> None:
     assert {*then.split(" and ")} == {"t.owner = p", "t <= p.highest"}
 
 
+@pytest.mark.slow
 def test_nothing_depends_on_there_being_finitely_many_nodes() -> None:
     assert found(TOKEN).complete
 
@@ -90,6 +95,7 @@ def test_when_time_runs_out_what_holds_is_told_and_what_is_open(monkeypatch) -> 
     assert proved("\n".join([without, *(d.text for d in result.invariants)]))
 
 
+@pytest.mark.slow
 def test_facts_about_quorums_are_found_too() -> None:
     model = compile_spec("tests/native/two_phase_tla.accord").model
     assert model.facts == ()
@@ -108,6 +114,7 @@ def test_a_fact_that_the_thresholds_do_not_give_is_not_claimed() -> None:
     assert missing_facts(model, None) == ()
 
 
+@pytest.mark.slow
 def test_a_quorum_has_a_correct_member_where_no_two_meet() -> None:
     model = compile_spec("specs/reliable_broadcast.accord").model
     texts = [found.declaration.text for found in missing_facts(replace(model, facts=()), None)]
@@ -120,6 +127,7 @@ def test_a_quorum_has_a_correct_member_where_no_two_meet() -> None:
     ]
 
 
+@pytest.mark.slow
 def test_a_search_that_ends_before_its_time_says_so() -> None:
     assert found(GREEDY).exhausted
     assert not found(REGISTRATION).exhausted

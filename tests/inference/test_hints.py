@@ -48,6 +48,7 @@ def test_each_obligation_is_proved_from_its_hint(one, invariants, monkeypatch):
     assert left_out
 
 
+@pytest.mark.slow
 def test_wrong_hints_lose_no_proof(one, invariants):
     wrong = [replace(d, supports=(("nothing", "nowhere"),)) for d in invariants]
     assert statuses(decide_claims(extended(one, wrong).model, CHECK)) == {"proved"}
@@ -59,6 +60,7 @@ def test_a_hint_at_a_false_invariant_proves_nothing(one):
     assert "proved" not in statuses(decide_claims(extended(one, [false]).model, CHECK))
 
 
+@pytest.mark.slow
 def test_the_written_spec_finds_the_proofs_in_the_cache(one, invariants, tmp_path):
     options = replace(CHECK, cache=Cache(tmp_path))
     decide_claims(extended(one, invariants).model, options)

@@ -1,5 +1,6 @@
 """Inductiveness for all sizes, and the counterexample that shows what a proof lacks."""
 
+import pytest
 from accordant.deadline import Deadline
 from accordant.finite.evaluate import evaluate
 from accordant.finite.steps.successors import machine
@@ -31,6 +32,8 @@ def test_a_proof_says_what_it_depends_on() -> None:
     assert proofs.needed(one_owner, [granted]) is None, "what was proved before depends on more"
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_what_is_told_of_a_search_without_success_is_proved() -> None:
     """No step breaks that all are owned, but it is not so at the beginning."""
     model = registration(WITH_INVARIANTS)

@@ -92,7 +92,7 @@ def test_the_bank_gets_the_two_lemmas_that_it_needs():
     ]
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_false_property_is_named_and_the_others_are_proved():
     flawed = text_of("bank") + "safety nobody_is_rich: forall b: Branch: b.balance < 5\n"
     one = compiled(flawed)
@@ -114,7 +114,7 @@ safety {}
 """
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_what_holds_only_in_the_samples_is_not_proved():
     found = find(compiled(LONG.format("no_round: Clock.rounds = 0")).model)
     assert (found.complete, found.proved) == (False, ())
@@ -122,7 +122,7 @@ def test_what_holds_only_in_the_samples_is_not_proved():
     assert found.open.step.action.name == "Clock.on_request_tick"
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_proofs_that_assumed_an_open_assertion_do_not_count():
     text = LONG.format("no_round: Clock.rounds = 0").replace(
         "        if ticks", "        assert ticks <= 50000\n        if ticks"
@@ -237,8 +237,7 @@ def printed_truths(one, candidates, states, random, scrambled):
     return truths
 
 
-@pytest.mark.slow_cases("*")
-@pytest.mark.default_cases("semaphore")
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["bank", "pn_counter", "semaphore", "stock", "window"])
 def test_printed_invariants_compile_and_mean_the_same(name):
     assert round_trip(text_of(name)) == {True, False}

@@ -12,6 +12,7 @@ from accordant.inference.lemma_cache import recall, remember
 from tests.inference.specimens import GREEDY, REGISTRATION, TICKETS, random_lemmas, registration
 
 
+@pytest.mark.ci
 def test_lemmas_come_back_where_their_atoms_are(tmp_path: Path) -> None:
     cache, atoms = Cache(tmp_path), vocabulary(registration())
     lemmas = random_lemmas(atoms, 20)
@@ -33,6 +34,7 @@ def test_what_is_damaged_is_forgotten(tmp_path: Path) -> None:
         assert not [*recall(cache, "one", atoms)]
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("without_derived_lemmas")
 def test_after_an_edit_nothing_is_found_again_and_nothing_is_believed(tmp_path: Path) -> None:
     options, told = Options(600.0, states=500, cache=Cache(tmp_path), name="spec"), list[str]()

@@ -35,6 +35,7 @@ def spec(name):
     return bare(ROOT / folder / f"{name}.accord")
 
 
+@pytest.mark.slow
 def test_the_log_is_read_off_the_handlers():
     log = find_log(spec("textbook_raft").model)
     names = [symbol.name for symbol in (log.entries, log.epoch, log.end, log.commit)]
@@ -46,12 +47,14 @@ def test_the_log_is_read_off_the_handlers():
     assert find_log(spec("plain_raft").model).commit is None
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("path", ["specs/paxos.accord", "tests/inference/logs/read_index.accord"])
 def test_other_specs_have_no_log(path):
     assert find_log(bare(ROOT / path).model) is None
 
 
 @pytest.mark.ci
+@pytest.mark.slow(only=["fetch"])
 @pytest.mark.parametrize("name", ["fetch", "step_down"])
 def test_the_declarations_compile_to_the_histories_that_the_search_used(name):
     one = spec(name)
@@ -60,12 +63,14 @@ def test_the_declarations_compile_to_the_histories_that_the_search_used(name):
     assert {*histories.bodies} <= {*model.symbols}
 
 
+@pytest.mark.slow
 def test_a_history_avoids_the_names_of_the_spec():
     text = spec("plain_raft").source.text.replace("matched", "held")
     model = compile_source(Source("raft.accord", text)).model
     assert Histories(model, find_log(model)).held.name == "held_2"
 
 
+@pytest.mark.slow
 def test_samples_decide_what_a_message_means():
     model = spec("plain_raft").model
     log = find_log(model)
@@ -88,6 +93,7 @@ def test_samples_decide_what_a_message_means():
     assert ack not in schema.lemmas
 
 
+@pytest.mark.ci
 def test_a_counterexample_with_slots_for_messages_is_a_step_of_the_spec():
     model = spec("plain_raft").model
     assert [symbol.declared for symbol in wide_messages(model)] == ["Append"]
@@ -138,19 +144,20 @@ def statuses(text):
     return {result.property.name: result for result in report.properties}
 
 
+@pytest.mark.ci
 def test_safety_is_a_corollary_of_the_invariants():
     result = statuses(COUNTER)["not_ahead"]
     assert result.status == "proved"
     assert {"heard_before", "grows"} <= {*result.depends_on}
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_corollary_of_a_false_invariant_is_not_proved():
     results = statuses(COUNTER.replace("heard := r", "heard := r.next"))
     assert results["heard_before"].status == results["not_ahead"].status == "refuted"
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_two_properties_do_not_follow_from_each_other():
     twice = "safety never: forall n: Node: n.heard = zero\n"
     twice += "invariant also_never: forall n: Node: n.heard <= zero\n"

@@ -26,7 +26,10 @@ from tests.compiling import ROOT, compile_spec
 from tests.deciding import decide_claims
 from tests.inference.patiently import CHECK, infer
 
-pytestmark = pytest.mark.skipif(library() is None, reason="this search takes a C compiler")
+pytestmark = [
+    pytest.mark.ci,
+    pytest.mark.skipif(library() is None, reason="this search takes a C compiler"),
+]
 
 
 def without_invariants(name):

@@ -1,5 +1,6 @@
 """What all members of a quorum have in common, said of one node."""
 
+import pytest
 from accordant.inference.atoms.members import Members
 from accordant.inference.atoms.vocabulary import vocabulary
 from accordant.inference.lemma import Lemma, Part
@@ -9,6 +10,7 @@ from accordant.model.term import Quantified
 from tests.compiling import compile_spec
 
 
+@pytest.mark.slow
 def test_a_node_stands_for_a_quorum() -> None:
     """What is said of each member becomes a part of its own, and speaks of the same values."""
     model = compile_spec("specs/fast_paxos.accord").model

@@ -42,6 +42,7 @@ def test_another_search_succeeds_where_the_first_does_not(
     assert found.invariants
 
 
+@pytest.mark.slow
 def test_a_short_search_starts_no_others(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(portfolio, "Aside", None)
     assert find_in_parallel(registration(), Options(), 3).complete

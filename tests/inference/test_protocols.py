@@ -19,11 +19,11 @@ QUICK = {
 FILES = [path.stem for path in sorted((ROOT / "tests/inference/protocols").glob("*.accord"))]
 
 
-@pytest.mark.ci_cases("first_committer", "handover")
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "name",
     [
-        name if name in QUICK else pytest.param(name, marks=pytest.mark.slow)
+        name if name in QUICK else name
         for name in FILES
         if name not in ("abd", "german", "last_write_wins")  # test_spelling.py proves these
     ],

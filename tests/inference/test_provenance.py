@@ -2,6 +2,7 @@
 
 from itertools import product
 
+import pytest
 from accordant.inference.atoms.entailment import entails
 from accordant.inference.atoms.vocabulary import vocabulary
 from accordant.inference.printing.declare import declarations
@@ -33,6 +34,7 @@ role Node:
 """
 
 
+@pytest.mark.ci
 def test_a_cause_is_said_in_full_and_no_weaker_one_beside_it() -> None:
     model = registration(ECHO)
     evidence = Evidence(model, vocabulary(model), seed=1, states=2_000)

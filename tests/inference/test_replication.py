@@ -31,7 +31,7 @@ def bare(path: Path, old: str = "", new: str = ""):
     return compile_source(without_proof(Source(str(path), text.replace(old, new))))
 
 
-@pytest.mark.slow
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("path", "expected"),
     [

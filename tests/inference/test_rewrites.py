@@ -113,12 +113,14 @@ def test_about_a_third_of_the_corpus_is_held_out():
     assert 0.2 < len(held) / len(CORPUS) < 0.45
 
 
+@pytest.mark.slow
 def test_a_seed_determines_the_sample():
     first, again, other = (cases(CORPUS[:3], ["unused_int", "fifo"], 2, s) for s in (0, 0, 1))
     assert first == again != other
     assert sum(case.rewrite != "original" for case in first) == 2
 
 
+@pytest.mark.ci
 def test_recorded_runs_are_not_repeated(tmp_path, capsys):
     spec, results = tmp_path / "ballot.accord", tmp_path / "results"
     spec.write_text(SPEC.text)
@@ -130,6 +132,7 @@ def test_recorded_runs_are_not_repeated(tmp_path, capsys):
     assert "| all rewrites | 1 | 1 (100%) | 0 (0%) | 0 | 4.00 |" in capsys.readouterr().out
 
 
+@pytest.mark.slow
 def test_a_written_proof_is_measured_with_each_payload(tmp_path, capsys):
     (spec := tmp_path / "votes.accord").write_text(
         "protocol Votes\nopaque Value\nrequest Give(v: Value)\nrole N:\n"

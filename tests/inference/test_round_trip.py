@@ -73,6 +73,7 @@ def test_random_specs(seed):
     round_trip(next(specs(seed))[1])
 
 
+@pytest.mark.slow
 def test_a_boolean_field_of_a_record():
     round_trip((Path(__file__).parent / "found_bool.accord").read_text())
 
@@ -143,7 +144,7 @@ def test_a_part_of_a_record_in_a_message_is_left_open():
     round_trip(RECORDS)
 
 
-@pytest.mark.slow
+@pytest.mark.ci
 def test_the_parts_of_a_tuple_are_named_by_patterns():
     round_trip(
         """protocol Tuples
@@ -157,7 +158,7 @@ role Node:
     )
 
 
-@pytest.mark.slow
+@pytest.mark.ci
 def test_a_repeated_message_leaves_only_whole_fields_open():
     round_trip(
         """protocol Moves

@@ -14,6 +14,8 @@ from msgspec.structs import replace
 from tests.compiling import ROOT, model_of
 from tests.inference.specimens import ELECTION, registration, smallest
 
+pytestmark = pytest.mark.ci
+
 
 def false_in_a_sample(model: Model, steps: int, *, free: bool = False) -> set[str]:
     """Return the names of the properties that a state breaks."""
@@ -54,6 +56,7 @@ invariant no_gaps: forall v: Command: sent Accept(_, _, v) implies requested Sub
     assert false_in_a_sample(model_of(text), 400_000) == {"few_votes", "no_gaps"}
 
 
+@pytest.mark.slow
 def test_of_free_quorums_the_facts_are_true_and_no_more() -> None:
     model = model_of(
         ELECTION + "invariant two: forall c: Candidate: c.won implies "

@@ -32,12 +32,14 @@ def begun(text: str) -> tuple[Search, Evidence]:
     return Search(StepSolver(model, scope, never), Proofs(model, never), evidence, 1), evidence
 
 
+@pytest.mark.ci
 def test_it_goes_on_in_an_instance_that_shows_what_is_missing() -> None:
     search, _ = begun(FEW)
     assert search.run() is None
     assert search.steps.transition.scope.size("Applicant") == 3
 
 
+@pytest.mark.ci
 def test_the_provers_step_does_where_greater_instances_take_too_long(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
@@ -48,6 +50,7 @@ def test_the_provers_step_does_where_greater_instances_take_too_long(
     assert search.argument.lemmas
 
 
+@pytest.mark.slow
 def test_what_depends_on_a_lemma_is_open_without_it() -> None:
     search, _ = begun(REGISTRATION)
     assert search.run() is None

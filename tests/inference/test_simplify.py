@@ -98,6 +98,7 @@ ELECTIONS = {
 }
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("name", ELECTIONS)
 def test_a_rewritten_election_has_the_symbols_of_the_plain_one(name):
     simple = next(simplifications(rewritten(ELECTION, *ELECTIONS[name]).model))
@@ -116,6 +117,7 @@ def test_the_lemmas_are_proved_on_the_rewritten_spec(name, monkeypatch):
     assert is_proved(rewritten(ELECTION, *ELECTIONS.get(name, INTEGERS)))
 
 
+@pytest.mark.ci
 def test_an_integer_that_goes_below_zero_is_no_counter():
     def counters(step):
         model = rewritten(ELECTION, *INTEGERS, ("term + 1", step)).model
@@ -142,6 +144,7 @@ SENT_MODES = (
 )
 
 
+@pytest.mark.ci
 def test_an_integer_that_holds_only_literals_is_an_enum():
     simple = next(simplifications(rewritten(ELECTION, *MODES).model))
     assert [sorted(members.values()) for members in simple.counters.enums.values()] == [[-1, 3, 7]]
@@ -170,6 +173,7 @@ def test_links_stay_if_a_claim_speaks_of_them():
     assert Slice(model).model.positions is not None
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("test", "is_read"),
     [
@@ -186,6 +190,7 @@ def test_only_a_comparison_that_agrees_with_a_quorum_is_read_as_one(test, is_rea
     assert (with_quorum_tests(model) is not model) == is_read
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("threshold", ["size = 1", "size >= 2"])
 def test_a_quorum_that_is_not_monotone_or_may_not_exist_is_not_used(threshold):
     test = ("votes includes Majority", threshold.replace("size", "size(votes)"))
@@ -193,7 +198,7 @@ def test_a_quorum_that_is_not_monotone_or_may_not_exist_is_not_used(threshold):
     assert with_quorum_tests(model) is model
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_half_of_the_votes_do_not_elect_one_leader():
     fact = "fact meet: forall p, q: Majority: exists n: Node: n in p and n in q\n"
     claim = "safety meets: forall a, b: Node: {0} and {1} implies (exists n: Node: {2})\n"
@@ -298,6 +303,8 @@ RAFTS = {
 }
 
 
+@pytest.mark.ci
+@pytest.mark.slow(but=["integers"])
 @pytest.mark.parametrize("name", RAFTS)
 def test_the_log_of_a_rewritten_raft_is_found(name):
     simple = next(simplifications(rewritten(RAFT, *RAFTS[name]).model))
@@ -333,6 +340,7 @@ safety copied: forall r: Reader: r.value != 0 implies r.value = Writer.value
 """
 
 
+@pytest.mark.ci
 def test_integers_that_are_only_tested_for_equality_are_opaque():
     simple = next(simplifications(rewritten(REGISTER).model))
     assert [sorted(literals) for literals in simple.counters.opaques.values()] == [[-1, 0]]
@@ -376,6 +384,7 @@ def test_a_size_that_equals_a_majority_is_not_any_quorum(claim, holds):
     assert (decide_claims(model, CHECK).status == "proved") == holds
 
 
+@pytest.mark.ci
 def test_the_prover_reads_sizes_as_quorums_in_a_spec_with_lists():
     one = rewritten(
         ELECTION,

@@ -30,6 +30,7 @@ def test_neither_everybody_nor_anybody_is_a_quorum_by_itself() -> None:
     assert scope.parameters == (("capacity", 1),)
 
 
+@pytest.mark.ci
 def test_no_greater_instance_has_more_of_what_there_is_one_of() -> None:
     """There is one master, and what is reached for one question has nothing to do with others."""
     model = compile_spec("specs/chain_replication.accord").model

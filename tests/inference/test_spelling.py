@@ -10,6 +10,8 @@ from benchmarks.rewrites import REWRITES
 from tests.compiling import ROOT
 from tests.inference.patiently import infer
 
+pytestmark = pytest.mark.slow
+
 
 def work(name, rewrite=None):
     source = without_proof(load(ROOT / f"tests/inference/{name}.accord"))
@@ -19,7 +21,6 @@ def work(name, rewrite=None):
     return found.work
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "rewrites"),
     [
@@ -41,11 +42,9 @@ def test_a_rewritten_spec_takes_at_most_three_times_the_work(name, rewrites):
         assert work(name, rewrite) <= 3 * original, rewrite
 
 
-@pytest.mark.slow
 def test_the_size_of_a_nested_set_is_an_integer_in_a_spec_that_has_none():
     work("protocols/members", "fields_to_record")  # which asserts the proof
 
 
-@pytest.mark.slow
 def test_paxos_is_proved_with_integers_for_values():
     assert work("../../specs/paxos", "opaque_to_int") <= 3 * work("../../specs/paxos")

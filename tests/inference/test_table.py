@@ -16,6 +16,8 @@ from tests.compiling import compile_spec, compile_text
 from tests.inference.specimens import random_lemmas, smallest
 
 
+@pytest.mark.ci
+@pytest.mark.slow(but=["tests/*"])
 @pytest.mark.parametrize(
     "path",
     [
@@ -25,7 +27,6 @@ from tests.inference.specimens import random_lemmas, smallest
         "tests/inference/protocols/coins.accord",
     ],
 )
-@pytest.mark.default_cases("tests/*")
 def test_both_ways_say_the_same(path: str) -> None:
     """Of single nodes, enums, options, quorums, faulty nodes and conditions with functions."""
     model = compile_spec(path).model.without_instances

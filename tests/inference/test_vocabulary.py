@@ -74,6 +74,7 @@ def test_a_declaration_says_what_its_lemma_does(name: str) -> None:
         assert not state.circuit.solve([-same], Deadline(None)), text.text
 
 
+@pytest.mark.ci
 def test_a_quorum_has_reported_less_than_a_value_or_still_can() -> None:
     model = compile_spec("tests/inference/protocols/abd.accord").model
     printer, fading = FormulaPrinter(model), [atom for atom in vocabulary(model) if atom.fading]

@@ -45,7 +45,7 @@ def test_verify_proves_it_with_default_limits(name):
     assert result.data["inferred"]
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_relay_quorum_of_faulty_nodes_forges_a_broadcast(tmp_path):
     text = (ROOT / FOLDER / "hybrid_broadcast.accord").read_text()
     path = tmp_path / "forged.accord"

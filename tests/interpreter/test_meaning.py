@@ -104,6 +104,8 @@ def verified(text):
     return compiled, decide_claims(compiled.model, VerifyOptions(search_seconds=120, vacuity=False))
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 @pytest.mark.parametrize("name", HOLDS)
 def test_a_true_claim_is_decided(name):
     found = search(Machine(Spec(source(HOLDS[name]))))
@@ -121,7 +123,8 @@ def test_the_prover_agrees_on_a_true_claim(name):
     assert verified(HOLDS[name])[1].status == "proved"
 
 
-@pytest.mark.default_cases("byzantine", "index", "pick and ask")
+@pytest.mark.ci
+@pytest.mark.slow(but=["collections", "index in a guard", "pick and ask"])
 @pytest.mark.parametrize("name", FAILS)
 def test_a_counterexample_is_confirmed(name):
     result = interpret(*verified(FAILS[name]))
@@ -129,6 +132,7 @@ def test_a_counterexample_is_confirmed(name):
     assert result.replayed > 0
 
 
+@pytest.mark.ci
 def test_a_false_proof_is_a_disagreement():
     compiled, report = verified(FAILS["crash"])
     claimed = tuple(replace(r, status="proved", execution=None) for r in report.properties)
@@ -137,6 +141,7 @@ def test_a_false_proof_is_a_disagreement():
     assert "2. N#0: crash" in text
 
 
+@pytest.mark.ci
 def test_a_false_counterexample_is_contradicted():
     _, report = verified(FAILS["crash"])
     durable = compile_source(source(FAILS["crash"].replace("v: int", "durable v: int")))
@@ -144,12 +149,14 @@ def test_a_false_counterexample_is_contradicted():
     assert answer.status == "contradicted"
 
 
+@pytest.mark.regression
 @pytest.mark.ci
 def test_an_index_in_an_assertion_is_no_disagreement():
     text = ONE + "    xs: list int\n    on request Go(x): assert not (xs[x] = 3) or xs != []"
     assert interpret(*verified(text)).disagreement is None
 
 
+@pytest.mark.ci
 def test_an_infinite_quantifier_is_undecided_and_no_violation():
     text = (
         "ordered T\n" + TWO + "    on request Go: pass\nsafety s: forall a: T: exists b: T: a < b"
@@ -168,6 +175,7 @@ def test_pending_messages_are_in_the_order_of_their_sends():
     assert search(Machine(Spec(source(text)))).violation is not None
 
 
+@pytest.mark.ci
 def test_a_counterexample_may_need_any_order_of_a_loop_over_a_set():
     text = (
         "network fifo\nenum Key: x, y\nmessage A(key: Key)\nrequest Go\nrole N single:\n"
@@ -181,6 +189,8 @@ def test_a_counterexample_may_need_any_order_of_a_loop_over_a_set():
         assert interpret(compiled, report).disagreement is None
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_a_message_to_nobody_is_not_evaluated():
     text = """request Go
 message M(x: int)

@@ -51,6 +51,7 @@ def violation(*texts):
 
 
 @pytest.mark.ci
+@pytest.mark.slow(but=["chain"])
 @pytest.mark.parametrize(
     "olds",
     [[SERVICE], [ROLE], [edited(ROLE, "+= 1", "+= 2"), ROLE]],
@@ -73,6 +74,7 @@ def test_a_wrong_rewrite_is_not_believed(olds, tmp_path, monkeypatch):
         )
 
 
+@pytest.mark.ci
 def test_no_old_call_lands_after_the_migration_of_a_service():
     new = edited(
         SERVICE,
@@ -84,12 +86,14 @@ def test_no_old_call_lands_after_the_migration_of_a_service():
     assert violation(SERVICE, edited(new, "total := 0", "total := old(total)")) == "covered"
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(("least", "expected"), [(100, None), (101, "dear")])
 def test_a_migration_reads_a_record_that_the_new_version_has_replaced(least, expected):
     claim = f"safety dear: forall id in Orders.orders: Orders.orders[id].cents >= {least}\n"
     assert violation(SHOP.old, SHOP.new + claim) == expected
 
 
+@pytest.mark.ci
 def test_a_chain_is_run_only_in_instances_that_all_versions_allow():
     second = edited(ROLE, "role S", "parameter floor\nrole S")
     third = edited(
@@ -106,6 +110,7 @@ def test_a_chain_whose_earlier_stop_sets_ghosts_is_undecided():
         machine(first, first + "on upgrade: stopped_once := true\n", first)
 
 
+@pytest.mark.ci
 def test_executions_with_the_migration_of_a_service_are_the_interpreters():
     texts = SERVICE, edited(SERVICE, "total: int\n", FEES)
     both = composed("stop", *texts)

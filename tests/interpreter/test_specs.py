@@ -21,6 +21,7 @@ def test_a_past_false_proof_is_found(name):
     assert search(Machine(spec(f"tests/verdicts/{name}"))).violation.steps <= 1
 
 
+@pytest.mark.ci(only=["upgrade_loses_register-atomic-stop"])
 @pytest.mark.parametrize("mode", ["stop", "rolling"])
 @pytest.mark.parametrize(
     ("name", "claim"),
@@ -36,12 +37,14 @@ def test_a_past_false_upgrade_verdict_is_found(name, claim, mode):
     assert search(Upgrade(spec(f"{path}_old"), spec(path), mode)).violation.claim == claim
 
 
+@pytest.mark.ci
 def test_the_result_is_the_same_each_time():
     first, second = (search(Machine(spec("specs/paxos")), work=10_000) for _ in range(2))
     assert first == second
 
 
 @pytest.mark.ci
+@pytest.mark.slow(but=["pn_counter", "timed_lease"])
 @pytest.mark.parametrize("name", sorted(path.stem for path in ROOT.glob("specs/*.accord")))
 def test_a_bundled_spec_can_be_upgraded_to_itself(name):
     """test_bundled.py runs the interpreter on each spec alone, and on its declared upgrade."""

@@ -16,6 +16,8 @@ from tests.fuzz.walks import walks
 from tests.upgrade import verified
 from tests.upgrade.versions import EDITS, JOBS, MIGRATED, RENAMED, composed, edited, versions
 
+pytestmark = pytest.mark.ci
+
 SPECS = Path(__file__).parents[1] / "upgrade" / "specs"
 
 
@@ -23,7 +25,7 @@ def machine(mode, *texts):
     return Upgrade(*map(spec_of, versions(*texts)), mode)
 
 
-@pytest.mark.default_cases("rolling-a message gains*", "stop-a record gains*")
+@pytest.mark.slow(but=["stop-a member is renamed"])
 @pytest.mark.parametrize("edit", sorted(EDITS.keys() - {"clocks are added"}))
 @pytest.mark.parametrize("mode", ["rolling", "stop"])
 def test_executions_of_the_composition_are_the_interpreters(mode, edit):
@@ -39,7 +41,7 @@ def test_executions_of_the_composition_are_the_interpreters(mode, edit):
     assert (counts["contradicted"], counts["confirmed"] > 0) == (0, True), answers
 
 
-@pytest.mark.default_cases("stop_new_field")
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "name",
     ["stop_new_field", "stop_old_output", "upgrade_loses_register", "upgrade_resets_counter"],
@@ -93,6 +95,7 @@ REFUTED = {
 }
 
 
+@pytest.mark.regression
 @pytest.mark.parametrize("case", REFUTED)
 def test_a_true_counterexample_is_not_contradicted(case):
     mode, *texts = REFUTED[case]

@@ -82,6 +82,7 @@ def dead(url, *more):
     return [one["job"] for one in queue("list", url, *more)]
 
 
+@pytest.mark.ci
 def test_each_job_is_counted_in_its_state(url, monkeypatch):
     async def fill():
         async with database(url) as call:
@@ -111,6 +112,7 @@ def test_each_job_is_counted_in_its_state(url, monkeypatch):
     assert dead(url, "--limit", "3") == ["d1", "d2", "d3"]
 
 
+@pytest.mark.ci
 def test_a_job_whose_lease_has_ended_is_waiting(file):
     async def fill():
         async with database(file) as call:
@@ -124,6 +126,7 @@ def test_a_job_whose_lease_has_ended_is_waiting(file):
     assert (status["waiting"], status["running"], status["oldest_waiting"]["attempts"]) == (1, 0, 1)
 
 
+@pytest.mark.ci
 def test_only_the_named_dead_letters_change(url, monkeypatch):
     monkeypatch.setattr(rows, "PAGE", 2)
     monkeypatch.setattr(changes, "BATCH", 2)
@@ -156,7 +159,7 @@ def test_old_finished_jobs_are_pruned(url, monkeypatch):
     assert (deleted, queue("status", url)["finished"], dead(url)) == (4, 0, ["e"])
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_any_job_can_be_named_as_it_is_listed(file):
     jobs = 7, "7", "8", "-x", "", "a\nb", "é " * 50, ("user", 1), pack(UUID(int=5))
     bury(file, *jobs)
@@ -193,6 +196,7 @@ def test_an_earlier_version_is_not_upgraded(file):
     assert "has no set `dead`" in run("queue", "status", file, "--module", first_queue()).err
 
 
+@pytest.mark.ci
 def test_jobs_and_options_come_in_any_order(file):
     bury(file, "a", "b", "-c", 42, -7)
     assert queue("purge", file, "--outcome", "refused", "42", "-7")["purged"] == 2
@@ -211,6 +215,7 @@ def test_errors_are_json_too(file):
     assert (failure["error"], PASSWORD in failure["message"]) == ("Unavailable", False)
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("flags", [[], ["--accept-unclear"]])
 def test_a_queue_has_nothing_to_be_detached_from(file, tmp_path, flags):
     bury(file, "a")
@@ -221,6 +226,7 @@ def test_a_queue_has_nothing_to_be_detached_from(file, tmp_path, flags):
     assert (tmp_path / "q.db").read_bytes() == before
 
 
+@pytest.mark.ci
 def test_mistakes_change_nothing(file, tmp_path):
     bury(file, "a")
     for words, message in {
@@ -239,6 +245,7 @@ def test_mistakes_change_nothing(file, tmp_path):
     assert "a row of the queue is damaged" in run("queue", "list", file).err
 
 
+@pytest.mark.ci
 def test_a_call_is_repeated_until_the_time_is_up(file, monkeypatch):
     async def call(self, operation, arguments):
         if failures:

@@ -17,6 +17,8 @@ from tests.manual import block
 from tests.servers.postgresql import shared, wait_until
 from tests.services.test_databases import sql
 
+pytestmark = pytest.mark.ci
+
 PAID = job_queue.Outcome.PAID
 PATIENCE = 120
 
@@ -97,6 +99,7 @@ def rows(url, variable):
     return {json.loads(key): json.loads(value) for key, value in found}
 
 
+@pytest.mark.slow
 def test_jobs_are_taken_in_the_order_in_which_they_are_due(url, tmp_path):
     async def main():
         async with opened(url, tmp_path) as queue:
@@ -110,7 +113,7 @@ def test_jobs_are_taken_in_the_order_in_which_they_are_due(url, tmp_path):
     asyncio.run(main())
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_failing_job_backs_off_alone_and_becomes_a_dead_letter(url, tmp_path):
     async def main():
         async with opened(url, tmp_path) as queue:
@@ -135,6 +138,7 @@ def test_a_failing_job_backs_off_alone_and_becomes_a_dead_letter(url, tmp_path):
     asyncio.run(main())
 
 
+@pytest.mark.slow
 def test_a_job_that_outlasts_all_its_leases_ends(url, tmp_path):
     async def main():
         async with opened(url, tmp_path) as queue:
@@ -150,6 +154,7 @@ def test_a_job_that_outlasts_all_its_leases_ends(url, tmp_path):
     asyncio.run(main())
 
 
+@pytest.mark.slow
 def test_a_worker_runs_as_many_jobs_at_once_as_it_is_set_to(url, tmp_path):
     async def main():
         async with opened(url, tmp_path) as queue:
@@ -168,7 +173,6 @@ def test_a_worker_runs_as_many_jobs_at_once_as_it_is_set_to(url, tmp_path):
     asyncio.run(main())
 
 
-@pytest.mark.ci
 def test_a_finished_job_is_deleted_only_after_its_retention(url, tmp_path):
     async def main():
         async with opened(url, tmp_path) as queue:
@@ -195,6 +199,7 @@ def test_a_finished_job_is_deleted_only_after_its_retention(url, tmp_path):
     asyncio.run(main())
 
 
+@pytest.mark.regression(only=["sqlite"])
 def test_the_suspects_of_a_crash_run_alone_and_get_another_attempt(url, tmp_path):
     async def main():
         async with opened(url, tmp_path) as queue:
@@ -234,7 +239,7 @@ def test_a_worker_that_stops_finishes_its_jobs_and_takes_no_more(url, tmp_path):
     asyncio.run(main())
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_pages_have_each_dead_letter_once_also_those_of_the_released_version(url, tmp_path):
     numbers = "WITH RECURSIVE s(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM s WHERE n < 130)"
     letters = "SELECT n || ' ', '' || n, 'true' FROM s"
@@ -262,7 +267,7 @@ def test_pages_have_each_dead_letter_once_also_those_of_the_released_version(url
     asyncio.run(main())
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.parametrize("released", [first_queue, second_queue], ids=["first", "second"])
 def test_the_data_of_a_released_version_goes_on(url, tmp_path, released):
     earlier = load(released())
@@ -289,7 +294,7 @@ def test_the_data_of_a_released_version_goes_on(url, tmp_path, released):
     asyncio.run(main())
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_the_manuals_program(tmp_path):
     command = [sys.executable, "-c", block("docs/products/job-queue.md", "python", "ListDead")]
     printed = subprocess.check_output(command, cwd=tmp_path, text=True, timeout=PATIENCE)
@@ -320,6 +325,7 @@ def test_a_backlog_of_the_released_version_drains_in_order_while_jobs_arrive(url
     asyncio.run(main())
 
 
+@pytest.mark.regression
 def test_a_worker_without_payments_records_no_job_as_paid(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     services = {"Database": "sqlite:///jobs.db"}

@@ -18,6 +18,7 @@ SPEC = ROOT / "specs/job_queue.accord"
 ALONE = re.sub(r"upgrades from .*", "", SPEC.read_text())
 
 
+@pytest.mark.slow
 def test_only_the_lists_of_dead_letters_read_a_whole_collection():
     assert [name for _, name, _, _ in scans(compile_spec(SPEC).protocol)] == ["dead", "pages"]
 

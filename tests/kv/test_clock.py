@@ -99,6 +99,7 @@ def test_of_two_clocks_that_differ_the_slower_counts_if_no_other_is_heard(
     run(body, "s1", ahead={"s3": ahead})
 
 
+@pytest.mark.slow
 def test_only_the_current_voters_clocks_count() -> None:
     async def body(case: Case) -> None:
         clock = case.service.clock

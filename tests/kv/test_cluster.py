@@ -31,6 +31,7 @@ def client(nodes: Nodes) -> Iterator[Any]:
         yield connected
 
 
+@pytest.mark.ci
 def test_the_commands_that_everybody_uses(client: Any) -> None:
     assert client.set("a", 1)
     assert client.set("a", 2, nx=True) is None
@@ -55,6 +56,7 @@ def test_the_commands_that_everybody_uses(client: Any) -> None:
         client.lpush("l", "x")
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("protocol", [2, 3])
 def test_what_a_connection_is_told(nodes: Nodes, protocol: int) -> None:
     port = nodes.port("s2")
@@ -83,6 +85,7 @@ def test_what_monitors_ask_for(nodes: Nodes, client: Any) -> None:
         assert told["used_memory"] > 10**7
 
 
+@pytest.mark.ci
 def test_a_pipeline_is_a_transaction(client: Any) -> None:
     with client.pipeline() as pipeline:
         replies = pipeline.set("a", 1).incr("a").get("a").ping().ttl("a").execute()
@@ -111,7 +114,7 @@ def test_a_watched_key_that_changes_stops_the_transaction(client: Any) -> None:
         assert pipeline.execute() == [True]
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_every_node_answers_with_the_latest(nodes: Nodes) -> None:
     clients = [connect(port=nodes.port(id)) for id in NODES]
     for number in range(30):
@@ -122,6 +125,7 @@ def test_every_node_answers_with_the_latest(nodes: Nodes) -> None:
         client.close()
 
 
+@pytest.mark.ci
 def test_many_clients_count_together(nodes: Nodes) -> None:
     async def count() -> bytes | None:
         clients = [connect_async(port=nodes.port(id)) for id in NODES for _ in range(4)]
@@ -181,6 +185,7 @@ def test_who_asks_for_too_much_is_told_and_others_are_answered(nodes: Nodes) -> 
     assert not any(host.failed for host in nodes.hosts.values())
 
 
+@pytest.mark.slow
 def test_keys_expire_everywhere_without_a_write(nodes: Nodes) -> None:
     clients = [connect(port=nodes.port(id)) for id in NODES]
     assert clients[0].set("short", 1, px=400)
@@ -197,6 +202,7 @@ def test_keys_expire_everywhere_without_a_write(nodes: Nodes) -> None:
         client.close()
 
 
+@pytest.mark.slow
 def test_all_is_there_after_a_restart(tmp_path: Path) -> None:
     with Nodes(tmp_path) as nodes:
         with connect(port=nodes.port(nodes.wait_for_leader())) as client:
@@ -214,6 +220,7 @@ def test_all_is_there_after_a_restart(tmp_path: Path) -> None:
             assert client.get("key:49") == b"49"
 
 
+@pytest.mark.ci
 def test_after_a_leader_is_killed_the_next_write_succeeds(tmp_path: Path) -> None:
     with Nodes(tmp_path) as nodes:
         leader = nodes.wait_for_leader()
@@ -228,7 +235,7 @@ def test_after_a_leader_is_killed_the_next_write_succeeds(tmp_path: Path) -> Non
             assert client.get("a") == b"3"
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_without_a_majority_clients_are_told(tmp_path: Path) -> None:
     with Nodes(tmp_path, Options(patience=0.6)) as nodes:
         follower, other = nodes.followers()
@@ -246,6 +253,7 @@ def test_without_a_majority_clients_are_told(tmp_path: Path) -> None:
             assert client.get("a") in (b"1", b"2")
 
 
+@pytest.mark.slow
 def test_a_password_and_certificates(tmp_path: Path) -> None:
     certificates = tmp_path / "certs"
     certificates.mkdir()

@@ -148,6 +148,7 @@ def test_a_hostile_number_is_answered_and_so_is_what_follows(number: str) -> Non
         assert len(split_replies(client.send(queued))) == 4
 
 
+@pytest.mark.ci
 def test_a_thousand_inputs_change_nothing(
     tmp_path: Path, capfd: pytest.CaptureFixture[str], caplog
 ) -> None:

@@ -30,7 +30,7 @@ def run(engine: Engine, program: list[Line], passing: list[int]) -> list[bytes]:
     return replies
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @settings(deadline=None)
 @given(programs, programs, programs, PASSING, st.integers(0, 2))
 def test_a_restored_machine_answers_as_the_one_that_went_on(
@@ -81,6 +81,7 @@ def test_what_changes_between_the_pieces_is_not_in_the_image() -> None:
     assert image(machine) != same
 
 
+@pytest.mark.slow
 @given(
     st.lists(
         st.tuples(
@@ -105,6 +106,7 @@ def test_what_was_applied_once_is_not_applied_again(
     assert image(one) == image(other)
 
 
+@pytest.mark.slow
 @given(st.data())
 def test_a_damaged_image_is_refused(data: st.DataObject) -> None:
     machine = Machine()

@@ -51,6 +51,7 @@ def test_an_expiry_that_was_changed_does_not_count() -> None:
     assert b"a" in keys
 
 
+@pytest.mark.slow
 @given(st.lists(st.tuples(st.sampled_from("pdx"), st.integers(0, 40)), max_size=80))
 def test_a_scan_finds_what_is_there_all_the_while(changes: list[tuple[str, int]]) -> None:
     keys = Keyspace()
@@ -96,6 +97,7 @@ def test_every_change_has_another_version() -> None:
     assert len(set(seen)) == len(seen)
 
 
+@pytest.mark.ci
 @given(st.text("ab*?", max_size=8), st.text("ab", max_size=8))
 def test_stars_match_as_a_regular_expression_does(pattern: str, key: str) -> None:
     expression = "".join({"*": ".*", "?": "."}.get(part, part) for part in pattern)

@@ -48,6 +48,7 @@ def test_batches_may_overtake_each_other_but_not_the_floor() -> None:
     assert machine.apply(4, pack(header(3), INCR)) is None
 
 
+@pytest.mark.ci
 @given(st.lists(st.integers(1, 12), max_size=60))
 def test_what_is_remembered_is_what_was_applied(numbers: list[int]) -> None:
     applied = Applied()
@@ -68,6 +69,7 @@ def test_what_comes_after_a_later_incarnation_is_settled() -> None:
     assert applied.latest("s1") == 7
 
 
+@pytest.mark.ci
 @given(st.binary(max_size=80))
 def test_what_is_no_batch_changes_nothing(data: bytes) -> None:
     machine = Machine()

@@ -12,6 +12,8 @@ from accordant_runtime.host.config import dump_config
 from tests.kv.clients import connect
 from tests.kv.clusters import MODULE, Nodes
 
+pytestmark = pytest.mark.ci
+
 CHUNK = 1024 * 1024  # the limit for one argument
 
 
@@ -33,7 +35,7 @@ def copy(old: int, new: int) -> None:
                     target.pexpireat(key, deadline)
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_what_is_left_of_a_cluster_moves_to_a_new_one(tmp_path: Path) -> None:
     large = bytes(range(256)) * 8192
     with Nodes(tmp_path / "old") as old, Nodes(tmp_path / "new") as new:
@@ -58,6 +60,7 @@ def test_what_is_left_of_a_cluster_moves_to_a_new_one(tmp_path: Path) -> None:
             assert 990 <= third.ttl("short") <= 1000
 
 
+@pytest.mark.slow
 def test_directories_that_were_copied_while_all_were_down_are_a_backup(tmp_path: Path) -> None:
     """As for nodes on several machines, of which no `cluster up` knows."""
     disks, copies = tmp_path / "disks", tmp_path / "copies"

@@ -85,6 +85,7 @@ def filled(node: Kept) -> None:
     node.apply([b"IN", b"5", b"SET", b"elsewhere", b"1"])
 
 
+@pytest.mark.ci
 def test_a_state_in_files_is_the_state(tmp_path: Path) -> None:
     async def body() -> None:
         node = Kept(tmp_path)
@@ -107,6 +108,7 @@ def test_a_state_in_files_is_the_state(tmp_path: Path) -> None:
     run(body())
 
 
+@pytest.mark.ci
 def test_a_few_large_values_are_split_into_files_too(tmp_path: Path) -> None:
     async def body() -> None:
         kept = Kept(tmp_path)
@@ -119,6 +121,7 @@ def test_a_few_large_values_are_split_into_files_too(tmp_path: Path) -> None:
     run(body())
 
 
+@pytest.mark.ci
 def test_another_node_gets_what_it_lacks(tmp_path: Path) -> None:
     async def body() -> None:
         one, other = Kept(tmp_path / "one"), Kept(tmp_path / "other")
@@ -191,6 +194,7 @@ def test_a_busy_link_loses_no_file(tmp_path: Path, monkeypatch: pytest.MonkeyPat
     run(body())
 
 
+@pytest.mark.ci
 def test_a_damaged_file_is_noticed(tmp_path: Path) -> None:
     async def body() -> None:
         node = Kept(tmp_path)

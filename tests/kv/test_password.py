@@ -19,6 +19,7 @@ def holds_value(directory: Path) -> bool:
     return any(file.is_file() and VALUE in file.read_bytes() for file in directory.rglob("*"))
 
 
+@pytest.mark.regression
 @pytest.mark.ci
 def test_a_backup_needs_the_password(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     file, copy = tmp_path / "cluster.toml", tmp_path / "copy"

@@ -12,6 +12,8 @@ from accordant_runtime.kv.service import LOG_VARIABLE
 
 from tests.kv.clients import connect_async
 
+pytestmark = pytest.mark.ci
+
 MODULE = Path(__file__).parents[2] / "generated" / "raft.py"
 
 
@@ -30,7 +32,6 @@ async def leader_of(cluster: Cluster) -> str:
         await asyncio.sleep(0.02)
 
 
-@pytest.mark.ci
 def test_nothing_that_was_acknowledged_is_lost_when_leaders_are_killed(tmp_path: Path) -> None:
     async def body() -> None:
         async with Cluster(
@@ -124,7 +125,7 @@ async def all_are_there(cluster: Cluster, node: str, keys: range) -> None:
     await client.aclose()
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_node_that_was_away_for_long_is_sent_the_state_and_can_lead(tmp_path: Path) -> None:
     async def body(cluster: Cluster) -> None:
         leader = await leader_of(cluster)
@@ -154,7 +155,6 @@ def test_a_node_that_was_away_for_long_is_sent_the_state_and_can_lead(tmp_path: 
     with_short_logs(tmp_path, body)
 
 
-@pytest.mark.ci
 def test_all_is_there_after_all_were_killed_with_short_logs(tmp_path: Path) -> None:
     async def body(cluster: Cluster) -> None:
         leader = await leader_of(cluster)
@@ -173,7 +173,7 @@ def test_all_is_there_after_all_were_killed_with_short_logs(tmp_path: Path) -> N
     with_short_logs(tmp_path, body)
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_large_state_is_handed_over_and_sent(tmp_path: Path) -> None:
     """20 MB: far more than a frame has, and than a node could commit between two heartbeats."""
 
@@ -215,7 +215,7 @@ async def info(cluster: Cluster, node: str) -> dict[str, int]:
         await client.aclose()
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_large_state_is_sent_in_files_to_who_was_away(tmp_path: Path) -> None:
     """Each node has a state of several files; one lacks the log since it was there."""
 

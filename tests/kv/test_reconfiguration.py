@@ -18,6 +18,8 @@ from accordant_runtime.raft.administration import Administration
 
 from tests.kv.clients import connect_async
 
+pytestmark = pytest.mark.ci
+
 MIB = 1024 * 1024
 
 
@@ -136,7 +138,7 @@ def run(directory: Path, body: Callable[[Store], Awaitable[None]]) -> None:
     asyncio.run(main())
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_node_dies_and_is_removed_while_it_is_sent_a_snapshot(tmp_path: Path) -> None:
     """As in openraft #808."""
 
@@ -151,7 +153,7 @@ def test_a_node_dies_and_is_removed_while_it_is_sent_a_snapshot(tmp_path: Path) 
     run(tmp_path, body)
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_the_sender_of_a_snapshot_is_removed_before_it_is_complete(tmp_path: Path) -> None:
     async def body(store: Store) -> None:
         sender = await store.interrupt_snapshot()
@@ -180,7 +182,7 @@ def test_a_removal_waits_for_a_voter_that_is_connected_but_of_no_use(tmp_path: P
     run(tmp_path, body)
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_leader_that_leaves_passes_over_a_successor_that_hangs(tmp_path: Path) -> None:
     async def body(store: Store) -> None:
         cluster = store.cluster
@@ -197,7 +199,7 @@ def test_a_leader_that_leaves_passes_over_a_successor_that_hangs(tmp_path: Path)
     run(tmp_path, body)
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_snapshot_spans_the_replacement_of_all_that_a_node_knew(tmp_path: Path) -> None:
     """As in etcd #10864. The node's stored configuration has no current peer."""
 
@@ -217,7 +219,7 @@ def test_a_snapshot_spans_the_replacement_of_all_that_a_node_knew(tmp_path: Path
     run(tmp_path, body)
 
 
-@pytest.mark.ci
+@pytest.mark.slow(but=["leader"])
 @pytest.mark.parametrize("node", ["s1", "s3"], ids=["leader", "follower"])
 def test_a_node_that_is_removed_behind_a_partition_serves_nothing(
     tmp_path: Path, node: str
@@ -244,6 +246,7 @@ def test_a_node_that_is_removed_behind_a_partition_serves_nothing(
     run(tmp_path, body)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("transfer", [True, False], ids=["after a transfer", "by itself"])
 def test_the_leader_is_removed_under_load(tmp_path: Path, transfer: bool) -> None:
     async def body(store: Store) -> None:
@@ -258,7 +261,6 @@ def test_the_leader_is_removed_under_load(tmp_path: Path, transfer: bool) -> Non
     run(tmp_path, body)
 
 
-@pytest.mark.ci
 def test_leadership_is_transferred_under_load_and_kept_if_the_successor_is_dead(
     tmp_path: Path,
 ) -> None:
@@ -275,7 +277,7 @@ def test_leadership_is_transferred_under_load_and_kept_if_the_successor_is_dead(
     run(tmp_path, body)
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_writes_resume_when_the_leader_can_send_but_not_receive(tmp_path: Path) -> None:
     async def body(store: Store) -> None:
         async with store.writing("s2"):

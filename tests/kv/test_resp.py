@@ -23,6 +23,7 @@ from tests.kv.replies import end_of_reply
 words = st.lists(st.one_of(st.binary(max_size=6), st.binary(max_size=3000)), min_size=1, max_size=5)
 
 
+@pytest.mark.slow
 @given(st.lists(words, max_size=6), st.lists(st.integers(0, 400), max_size=40))
 def test_pieces_of_any_size_make_the_same_commands(
     commands: list[list[bytes]], cuts: list[int]
@@ -44,6 +45,7 @@ alike = st.integers(1, 3).flatmap(
 )
 
 
+@pytest.mark.slow
 @given(alike, st.lists(words, max_size=1), st.integers(0, 400))
 def test_pipelines_of_commands_that_are_alike(
     commands: list[list[bytes]], others: list[list[bytes]], cut: int
@@ -117,6 +119,7 @@ def test_no_words_are_no_command() -> None:
     assert Parser().feed(b"\r\n*0\r\n*-1\r\n  \r\nPING\r\n") == [[b"PING"]]
 
 
+@pytest.mark.ci
 @given(st.binary(max_size=300), st.integers(0, 300))
 def test_any_bytes_are_commands_or_an_error(data: bytes, cut: int) -> None:
     whole, pieces = Parser(), Parser()

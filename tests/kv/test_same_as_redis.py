@@ -65,7 +65,7 @@ def reference() -> Iterator[Reference | None]:
         yield server
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.parametrize("protocol", [2, 3])
 def test_replies_are_those_of_a_server(reference: Reference | None, protocol: int) -> None:
     @settings(
@@ -96,6 +96,7 @@ def recorded() -> list[tuple[int, list[Line], list[list[bytes]]]]:
     return entries
 
 
+@pytest.mark.ci
 def test_replies_are_those_that_were_recorded() -> None:
     entries = recorded()
     assert len(entries) >= 200

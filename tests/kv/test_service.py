@@ -111,6 +111,7 @@ def test_what_was_sent_and_is_not_answered_is_uncertain() -> None:
     run(body, "s2", patience=0.05)
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("words", [("SET", "a", "1"), ("GET", "a")])
 def test_who_waits_for_others_waits_no_longer(words: tuple[str, ...]) -> None:
     async def body(case: Case) -> None:
@@ -133,6 +134,7 @@ def test_who_waits_for_others_waits_no_longer(words: tuple[str, ...]) -> None:
     run(body, "s2", patience=0.3)
 
 
+@pytest.mark.slow
 def test_what_came_behind_a_command_that_was_given_up_is_told_with_it() -> None:
     async def body(case: Case) -> None:
         case.connection.data_received(request("SET", "a", "1"))
@@ -299,6 +301,7 @@ def test_reads_of_many_clients_go_in_several_messages() -> None:
     run(body, "s2")
 
 
+@pytest.mark.ci
 def test_a_batch_is_submitted_once_a_term() -> None:
     async def body(case: Case) -> None:
         await case.send("INCR", "n")
@@ -316,6 +319,7 @@ def test_a_batch_is_submitted_once_a_term() -> None:
     run(body, "s1")
 
 
+@pytest.mark.ci
 def test_few_bytes_are_on_their_way_at_once() -> None:
     async def body(case: Case) -> None:
         requests = case.node.requests
@@ -354,6 +358,7 @@ def test_the_leader_proposes_an_entry_when_a_key_is_due() -> None:
     run(body, "s1")
 
 
+@pytest.mark.ci
 def test_without_a_majority_one_entry_is_proposed_for_a_key_that_is_due() -> None:
     async def body(case: Case) -> None:
         await case.send("SET", "a", "1", "PX", "30")
@@ -389,6 +394,7 @@ def test_nobody_can_tell_of_a_batch_before_a_later_incarnation_in_a_state_that_c
     run(body, "s2")
 
 
+@pytest.mark.ci
 def test_a_write_that_waits_for_others_is_answered_when_a_key_is_due_meanwhile() -> None:
     async def body(case: Case) -> None:
         others = [Connection(case.service.clients) for _ in range(3)]

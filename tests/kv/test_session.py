@@ -109,7 +109,7 @@ def test_what_waits_for_a_client_is_bounded(monkeypatch: pytest.MonkeyPatch) -> 
     assert replies == [TOO_MUCH, b":1\r\n"]
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_what_waits_for_a_client_is_bounded_before_it_is_made() -> None:
     engine = Engine()
     client = engine.connect()

@@ -34,6 +34,8 @@ async def work(cluster: SimulatedCluster, random: Random, number: int) -> None:
         await cluster.sleep(random.uniform(0, 0.4))
 
 
+@pytest.mark.ci
+@pytest.mark.slow(but=["4"])
 @pytest.mark.parametrize("seed", range(10))
 def test_what_was_applied_stays(seed: int) -> None:
     random, count = Random(seed), 3 + seed % 2 * 2

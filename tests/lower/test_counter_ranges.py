@@ -30,11 +30,12 @@ def test_the_upper_bound_is_excluded(tmp_path):
     assert accordant.verify(spec(tmp_path)).status == "proved"
 
 
+@pytest.mark.slow
 def test_the_lower_bound_is_included(tmp_path):
     assert accordant.verify(spec(tmp_path, bound="s > zero")).status == "refuted"
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_the_code_conforms(tmp_path):
     accordant.build(spec(tmp_path), output=tmp_path)
     assert accordant.simulate(tmp_path / "fill.py", seeds=5, steps=60).ok

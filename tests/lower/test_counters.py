@@ -22,6 +22,7 @@ OPERATORS = {"<": operator.lt, "<=": operator.le, ">": operator.gt, ">=": operat
 OPERATORS |= {"=": operator.eq, "!=": operator.ne}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("sign", OPERATORS)
 def test_offsets_are_exact_in_a_truncated_instance(sign: str) -> None:
     cases = list(product(SIDES, SIDES))
@@ -40,6 +41,7 @@ def test_offsets_are_exact_in_a_truncated_instance(sign: str) -> None:
 
 
 @pytest.mark.ci
+@pytest.mark.slow(but=[">="])
 @pytest.mark.parametrize("sign", OPERATORS)
 def test_formulas_compare_with_the_extremes_of_sets(sign: str) -> None:
     sides = {"i": lambda i, j: i}

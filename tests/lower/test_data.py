@@ -39,6 +39,8 @@ def handler(text):
     return model_of(f"{HEAD}    on request Go(i, xs, s){text}\n")
 
 
+@pytest.mark.ci
+@pytest.mark.slow(but=[" when max(s) > 0 and s != {}: pass"])
 @pytest.mark.parametrize(
     "text",
     [
@@ -56,6 +58,7 @@ def test_what_is_evaluated_before_a_decision_is_checked_though_the_step_is_refus
     assert unproved(handler(text)) == {check.assertions[0].name}
 
 
+@pytest.mark.regression
 @pytest.mark.ci
 @pytest.mark.parametrize(
     "text",
@@ -95,6 +98,7 @@ def test_conditions_on_the_way_to_an_index_count(text):
     assert not unproved(handler(text))
 
 
+@pytest.mark.ci
 def test_in_a_formula_an_atom_with_an_invalid_index_is_false():
     model = model_of("""protocol P
 role Node:

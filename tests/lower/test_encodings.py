@@ -60,8 +60,8 @@ def forced(monkeypatch):
     monkeypatch.setattr(storage, "SPLIT_OPTIONS", 0)
 
 
-@pytest.mark.slow_cases("*")
-@pytest.mark.default_cases("options", "set", "toggle")
+@pytest.mark.ci
+@pytest.mark.slow(but=["let"])
 @pytest.mark.parametrize("kind", KINDS)
 def test_sizes_are_linear_or_quadratic(kind):
     factor = 4 if kind in ("entry", "option") else 2  # each read goes through all earlier writes
@@ -101,6 +101,7 @@ def test_grounding_does_not_enumerate_shared_subterms():
     assert step.circuit.count < 10_000
 
 
+@pytest.mark.ci
 def test_symmetry_reduction_takes_a_message_with_more_than_sixteen_columns():
     model = model_of(spec("options", 8))
     start = begin(model, next(growing_scopes(model, {"Node": 2})))[0][0]
@@ -117,17 +118,17 @@ def test_a_shared_subterm_is_relevant_only_to_what_uses_it():
     assert symbols["Node.c0"] in relevant(model, [symbols["Node.x"]])
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("kind", "right", "wrong"), [("max", "c7 > x", "c7 < x"), ("options", "if f0", "if f1")]
 )
-@pytest.mark.slow_cases("options-if f0-if f1")
 def test_large_specs_are_proved_and_their_bugs_found(kind, right, wrong):
     text = spec(kind, 12)
     assert decide_claims(model_of(text)).status == "proved"
     assert decide_claims(model_of(text.replace(right, wrong))).status == "refuted"
 
 
+@pytest.mark.slow
 def test_sharing_keeps_the_successors_of_random_specs(monkeypatch):
     def reached(text, seed):
         model = model_of(text)
@@ -142,6 +143,7 @@ def test_sharing_keeps_the_successors_of_random_specs(monkeypatch):
             assert reached(text, seed) == inline, text
 
 
+@pytest.mark.slow
 def test_tags_keep_the_number_of_states(monkeypatch):
     def states():
         (visited,) = explore(model_of(RELAY), ExploreOptions({"Node": 2, "V": 2})).visited
@@ -152,25 +154,28 @@ def test_tags_keep_the_number_of_states(monkeypatch):
     assert states() == 13**2
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_code_and_proofs_agree_with_the_encodings(forced):
     test_code_is_model.check(0, 8, range(1))
     test_code_is_model.check(WITH_DATA, 4, range(1))
     test_proofs.check_proofs(100, 3, limit=100)
 
 
+@pytest.mark.ci
 def test_a_tagged_field_is_some_or_none(forced):
     claim = "sent M(_, _) iff (sent M(none, _) or exists v: V: sent M(some v, _))"
     text = RELAY.partition("safety")[0] + f"invariant cases: {claim}\n"
     assert decide_claims(model_of(text)).status == "proved"
 
 
+@pytest.mark.ci
 def test_counterexamples_show_tagged_fields_as_options(forced):
     report = decide_claims(model_of(RELAY), VerifyOptions(search=False))
     (failed,) = (r.verdict for r in report.obligations if isinstance(r.verdict, Refuted))
     assert "sent M(none, " in counterexample_text(report.model, failed.counterexample)
 
 
+@pytest.mark.ci
 def test_invariants_are_inferred_over_tagged_fields(forced):
     one = compile_source(Source("relay.accord", RELAY))
     found = find(one.model, Options(states=2000))
@@ -178,6 +183,7 @@ def test_invariants_are_inferred_over_tagged_fields(forced):
     assert decide_claims(extended(one, found.invariants).model).status == "proved"
 
 
+@pytest.mark.slow
 def test_a_shared_formula_that_fails_only_in_an_instance_refutes_nothing(forced):
     model = model_of("""protocol Top
 ordered T
@@ -192,6 +198,8 @@ role Node:
     assert decide_claims(model, VerifyOptions(search_seconds=0.5)).status == "not inductive"
 
 
+@pytest.mark.ci
+@pytest.mark.slow(only=["*-refuted"])
 @pytest.mark.parametrize(
     ("claim", "status"),
     [

@@ -28,7 +28,9 @@ def spec(variables, keyword, formulas):
     return f"protocol P\n{DECLARATIONS}role N single stops:\n{role}{FUNCTIONS}{claims}"
 
 
-@pytest.mark.default_cases("[0-3]")
+@pytest.mark.regression(only=["0", "1", "2"])
+@pytest.mark.ci
+@pytest.mark.slow(but=["0", "1", "2"])
 @pytest.mark.parametrize("seed", range(40))
 def test_the_model_of_a_formula(seed):
     source = Formulas(random.Random(seed))
@@ -40,7 +42,9 @@ def test_the_model_of_a_formula(seed):
         assert evaluate(claim.formula, state, {}) == meaning({}), text
 
 
-@pytest.mark.default_cases("[0-3]")
+@pytest.mark.regression(only=["0", "1", "2"])
+@pytest.mark.ci
+@pytest.mark.slow(but=["0", "1", "2"])
 @pytest.mark.parametrize("seed", range(20))
 def test_the_generated_check_of_an_assumption(seed):
     source = Formulas(random.Random(seed), constants=True)

@@ -28,7 +28,7 @@ def written(folder: Path, text: str, name: str = "spec.accord") -> Path:
     return folder / name
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_the_prover_knows_that_the_body_implies_the_history():
     assert accordant.verify(LEADERS, jobs=1, cache=False, infer=False).status == "proved"
 
@@ -44,7 +44,7 @@ def test_only_steps_that_can_add_a_row_have_an_update_and_it_has_no_quantifier()
     assert not any(isinstance(t, Quantified) for value in updates.values() for t in subterms(value))
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "claim",
     [
@@ -58,7 +58,7 @@ def test_a_history_outlasts_its_body(tmp_path: Path, claim: str):
     assert accordant.explore(spec, time=30).status == "refuted"
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_the_code_has_no_histories_and_its_runs_are_checked(tmp_path: Path):
     assert accordant.build(LEADERS, output=tmp_path, jobs=1, cache=False).ok
     module = tmp_path / "leaders.py"
@@ -110,6 +110,7 @@ def test_a_history_of_a_finished_model_is_printed_as_a_call():
     )
 
 
+@pytest.mark.ci
 def test_found_histories_and_definitions_extend_a_spec(tmp_path: Path):
     one, cache = compiled(), Cache(tmp_path)
     found = (

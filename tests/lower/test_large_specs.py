@@ -74,6 +74,7 @@ def test_too_many_awaits_are_refused_before_they_are_lowered():
         compiled(awaits(501))
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("text", "message"),
     [(fields(101), "copy more than 10,000 fields"), (cases(501), "more than 1,000 statements")],

@@ -16,6 +16,7 @@ def calls(kind: str, handlers: int) -> dict[object, int]:
     return {entry.code: entry.callcount for entry in profile.getstats()}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", KINDS)
 def test_no_function_is_called_quadratically_often(kind: str) -> None:
     small, large = calls(kind, 12), calls(kind, 24)

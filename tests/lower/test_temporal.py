@@ -39,6 +39,8 @@ def written(folder: Path, text: str) -> Path:
     return folder / "spec.accord"
 
 
+@pytest.mark.regression(only=["*Node is Idle*"])
+@pytest.mark.slow(but=["*-not repeated(output First(none))-False", "*Node is Idle*"])
 @pytest.mark.ci
 @pytest.mark.parametrize(
     ("first", "second", "claim", "holds"),
@@ -99,7 +101,7 @@ def test_the_shop_is_proved_from_safety_alone() -> None:
     assert accordant.verify(SHOP, jobs=1).status == "proved"
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("variable", "claim"),
     [("done", "shipped_once"), ("takings", "takings_grow"), ("ledger", "ledger_grows")],
@@ -114,11 +116,13 @@ def test_a_lost_variable_is_found_by_model_checking_and_in_a_run(
     assert claim in str(accordant.simulate(built.path, seeds=50, jobs=1).violation)
 
 
+@pytest.mark.ci
 def test_a_repeated_output_is_shown_each_time(tmp_path: Path) -> None:
     spec = written(tmp_path, SHOP.read_text("utf-8").replace("durable done", "done"))
     assert str(accordant.explore(spec)).count("output Shipped(o0) at d1") == 2
 
 
+@pytest.mark.ci
 def test_the_properties_do_not_change_the_protocol(tmp_path: Path) -> None:
     bare = written(tmp_path, SHOP.read_text("utf-8").partition("safety")[0])
     built = (accordant.build(spec, output=tmp_path, unproved=True) for spec in (bare, SHOP))
@@ -145,6 +149,8 @@ def test_a_role_cannot_ask_for_the_order_of_events(tmp_path: Path) -> None:
         accordant.verify(written(tmp_path, text.replace("    on Note(_): pass\n", "")))
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_a_step_property_is_not_refuted_by_the_end_of_an_instance(tmp_path: Path) -> None:
     text = """\
 protocol Rising
@@ -161,6 +167,8 @@ safety room: exists r: Round: r > Node.round and r > old(Node.round)
     assert (result.violated, result.data["ending"]) == (None, "done")
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_a_check_at_the_end_of_a_run_sees_an_earlier_step(tmp_path: Path) -> None:
     text = """\
 protocol Once

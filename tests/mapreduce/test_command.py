@@ -120,7 +120,8 @@ def test_an_archive_that_ends_early_leaves_no_output(capsys):
     assert sorted(os.listdir()) == ["in", "job.py"]
 
 
-@pytest.mark.ci_cases("SIGKILL")
+@pytest.mark.ci
+@pytest.mark.slow(but=["SIGKILL"])
 @pytest.mark.parametrize("name", ["SIGINT", "SIGTERM", "SIGKILL"])
 def test_no_process_of_the_job_outlives_the_command(name, tmp_path):
     Path("in/a").touch()

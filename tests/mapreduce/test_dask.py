@@ -124,6 +124,7 @@ def reduce(key, values):
 """
 
 
+@pytest.mark.regression
 @pytest.mark.ci
 def test_all_partitions_use_one_attempt_of_a_random_map_task(address, monkeypatch, capsys):
     def with_a_lost_result(client, plan, splits):
@@ -146,6 +147,7 @@ def test_all_partitions_use_one_attempt_of_a_random_map_task(address, monkeypatc
     assert "that run is discarded" in capsys.readouterr().err
 
 
+@pytest.mark.regression
 @pytest.mark.ci
 def test_each_task_checks_the_build_of_its_worker(address, monkeypatch, capsys):
     """The comparison on connecting passes, as it does before a worker joins."""
@@ -168,7 +170,7 @@ def test_the_bytes_are_those_of_a_local_run(address, combine, capsys):
     assert sorted(capsys.readouterr().err.split()) == [f"k{number}" for number in range(6)]
 
 
-@pytest.mark.slow
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("job", "code", "message"),
     [

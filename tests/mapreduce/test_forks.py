@@ -5,6 +5,7 @@ import os
 from contextlib import closing
 from pathlib import Path
 
+import pytest
 from accordant_runtime.mapreduce.job_process import JobProcess
 from accordant_runtime.mapreduce.plan import Input, MapTask, Plan, ReduceTask
 from accordant_runtime.mapreduce.tasks import RESULT, output_lines
@@ -30,6 +31,7 @@ def reduce(key, values):
 """
 
 
+@pytest.mark.ci
 def test_a_forked_child_has_its_exit_code_and_writes_no_result():
     here = Path.cwd()
     (here / "job.py").write_text(JOB)

@@ -6,6 +6,8 @@ import pytest
 
 from tests.mcp_server.test_server import answer, call
 
+pytestmark = pytest.mark.ci
+
 PAIRS = """protocol Pairs
 request Go
 role Node single never crashes:
@@ -27,7 +29,7 @@ def tried(spec=PAIRS, **lemmas):
     return found, verdicts
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_each_lemma_gets_its_own_verdict():
     found, verdicts = tried(
         same="Node.a\n  = Node.b",
@@ -45,21 +47,20 @@ def test_each_lemma_gets_its_own_verdict():
     assert "never crashes" in found["reach"]
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_true_lemma_that_is_too_weak_comes_with_its_step():
     found, verdicts = tried(weak="Node.a = 8 implies Node.b = 8", untrue="Node.a != 6")
     assert verdicts == {"weak": "not inductive", "untrue": "refuted"}
     assert "n1.a = 6" in found["report"].partition("untrue: refuted")[0]
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_lemma_is_not_proved_from_an_unproved_claim_or_a_false_assumption():
     spec = PAIRS + "invariant hope: Node.a != 1000000 and Node.a = Node.b\n"
     assert tried(spec, far="Node.b != 1000002")[1]["far"] in ("unknown", "refuted")
     assert tried(PAIRS + "assume never: false\n", any_="Node.a = 7")[0]["status"] != "proved"
 
 
-@pytest.mark.ci
 def test_a_formula_cannot_add_a_declaration():
     assert tried(sly="true\nassume all: false")[1] == {"sly": "does not compile"}
 
@@ -70,7 +71,7 @@ def test_lemmas_are_required_and_need_names():
     assert "is no name for a lemma" in found["report"]
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_the_text_of_infer_completes_the_proof():
     before = Path("weak.accord").read_text()
     found = answer("infer", spec="weak.accord", timeout=600)

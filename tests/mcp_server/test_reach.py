@@ -29,6 +29,7 @@ eventually answered when stable: forall s: Server: true leads to s.heard
 """
 
 
+@pytest.mark.ci
 def test_a_proof_names_its_claims_and_assumptions() -> None:
     Path("x.accord").write_text(f"{ONCE}\nconst keeper: set Store\nassume one: keeper != {{}}\n")
     text = reach(decode(accordant.verify("x.accord", jobs=1).data))
@@ -36,7 +37,7 @@ def test_a_proof_names_its_claims_and_assumptions() -> None:
     assert "keeper != {}" in text
 
 
-@pytest.mark.default_cases("open", "kept")
+@pytest.mark.ci(but=["kept"])
 @pytest.mark.parametrize(
     ("spec", "options", "expected", "proves"),
     [
@@ -57,6 +58,7 @@ def test_what_verify_has_not_proved_is_named(
     assert (f"{PROOF}: one_value, what_is_told_is_kept." in text) == (PROOF in text) == proves
 
 
+@pytest.mark.slow
 def test_a_liveness_claim_is_named_with_what_it_assumes() -> None:
     Path("x.accord").write_text(PING)
     document = accordant.verify("x.accord", jobs=1, infer=False).data

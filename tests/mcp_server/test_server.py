@@ -115,6 +115,7 @@ def test_the_command_serves_over_standard_streams(folder: Path) -> None:
     assert "None of its claims was checked" in found["reach"]
 
 
+@pytest.mark.ci
 def test_errors_are_data() -> None:
     Path("x.accord").write_text(ONCE.replace("some value", "some valeu"))
     found = answer("check", spec="x.accord")
@@ -123,7 +124,7 @@ def test_errors_are_data() -> None:
     assert "valeu" in found["report"]
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_job_is_confined() -> None:
     Path("link.accord").symlink_to("../project2/other.accord")
     Path("x.accord").write_text(f"{ONCE}import link\n")
@@ -132,7 +133,7 @@ def test_a_job_is_confined() -> None:
     assert "link.accord is outside the server's folder" in found["report"]
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("tool", "status"), [("verify", "refuted"), ("explore", "refuted"), ("simulate", "violation")]
 )
@@ -176,7 +177,7 @@ LATE = "eventually late on demand: forall s: Store: true leads to s.kept != none
 ASSUMED = "const keeper: set Store\nassume one: keeper != {}\n"
 
 
-@pytest.mark.ci_cases("proved")
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("text", "status", "kept"),
     [
@@ -224,7 +225,7 @@ def test_a_failing_step_is_sent_as_progress_before_the_answer() -> None:
     assert step in result.structured_content["report"]
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_progress_arrives_and_cancellation_kills_the_job(stuck: str, jobs: list[Any]) -> None:
     seen: list[float] = []
 
@@ -246,7 +247,7 @@ def test_progress_arrives_and_cancellation_kills_the_job(stuck: str, jobs: list[
     assert seen[0] < seen[1]
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_job_ends_when_its_server_is_gone(stuck: str) -> None:
     job = json.dumps(["check", {"spec": stuck}, 1]).encode() + b"\n"
     command = python("accordant.mcp_server.worker")

@@ -69,6 +69,8 @@ FORMS: dict[str, tuple[Callable[[Term], Term], bool]] = {
 }
 
 
+@pytest.mark.ci
+@pytest.mark.slow(but=["normal", "solver"])
 @pytest.mark.parametrize("form", FORMS)
 def test_forms_are_equivalent(form: str) -> None:
     rng = random.Random(form)

@@ -361,24 +361,28 @@ WITH_LISTS = {python: 60, native: 3, sample_queries: 30}
 """The same for formulas with lists and maps."""
 
 
-@pytest.mark.default_cases("smt_rules")
+@pytest.mark.ci
+@pytest.mark.slow(but=["columns_in_c", "native", "numbered_states"])
 @pytest.mark.parametrize("interpreter", INTERPRETERS)
 def test_it_agrees_with_the_reference_evaluator(interpreter) -> None:
     _compare(interpreter, INTERPRETERS[interpreter], integers=False)
 
 
 @pytest.mark.ci
+@pytest.mark.slow(but=["native"])
 @pytest.mark.parametrize("interpreter", WITH_INTEGERS)
 def test_it_agrees_on_integers(interpreter) -> None:
     _compare(interpreter, WITH_INTEGERS[interpreter], integers=True)
 
 
 @pytest.mark.ci
+@pytest.mark.slow(only=["python"])
 @pytest.mark.parametrize("interpreter", WITH_LISTS)
 def test_it_agrees_on_lists_and_maps(interpreter) -> None:
     _compare(interpreter, WITH_LISTS[interpreter], integers=True, lists=True)
 
 
+@pytest.mark.slow
 def test_the_guards_give_every_value_that_matters(monkeypatch) -> None:
     """All interpreters rely on `spans`. Here the reference tries a wide interval in their place."""
     wide = [Span(Number(-20), Number(20))]

@@ -11,6 +11,7 @@ from accordant.verdict import Cause, Possible, Reachable, Unknown
 from tests.compiling import model_of
 
 
+@pytest.mark.regression
 @pytest.mark.ci
 @pytest.mark.parametrize(
     ("name", "sizes", "expected"),
@@ -31,6 +32,7 @@ def test_verdict(name, sizes, expected):
         )
 
 
+@pytest.mark.regression
 @pytest.mark.parametrize(
     "name",
     [
@@ -66,6 +68,7 @@ def test_a_message_that_waits_for_an_answer(clause, expected):
     assert isinstance(decide(model, model.eventualities[0], 120).verdict, expected)
 
 
+@pytest.mark.regression
 @pytest.mark.ci
 def test_links_are_not_collapsed_if_a_message_can_hold_up_others():
     model = model_of((Path(__file__).with_name("abstractions") / "held_up.accord").read_text())

@@ -155,6 +155,20 @@ CASES = {
 }
 
 
+@pytest.mark.regression(
+    only=[
+        "a busy task ignores a message",
+        "a list of two false",
+        "a pick depends on an earlier choice",
+    ]
+)
+@pytest.mark.slow(
+    but=[
+        "a busy task ignores a message",
+        "a list of two false",
+        "a pick depends on an earlier choice",
+    ]
+)
 @pytest.mark.parametrize(("text", "last_safe"), CASES.values(), ids=CASES)
 def test_a_bug_lies_in_the_least_budget_that_has_it(text, last_safe, monkeypatch):
     for runs, found in enumerated(model_of(text), monkeypatch):
@@ -162,6 +176,7 @@ def test_a_bug_lies_in_the_least_budget_that_has_it(text, last_safe, monkeypatch
         assert (runs.bound.requests, runs.bound.faults) == last_safe
 
 
+@pytest.mark.regression
 def test_the_runs_of_explore_check_the_invariants_too(monkeypatch):
     monkeypatch.setattr(all_runs, "_LARGEST", 3)
     monkeypatch.setattr(all_runs, "_SEARCHED", 0)
@@ -204,6 +219,7 @@ LEFT_OUT = {
 }
 
 
+@pytest.mark.regression
 @pytest.mark.parametrize(("text", "words"), LEFT_OUT.values(), ids=LEFT_OUT)
 def test_the_line_says_what_the_runs_lack(text, words, monkeypatch):
     (runs, _), _ = enumerated(model_of(text), monkeypatch, largest=1)
@@ -267,6 +283,7 @@ def test_an_unproved_claim_gets_its_line_and_does_not_pass(command):
     assert "no violation in any run with up to" in told.out
 
 
+@pytest.mark.regression
 def test_the_runs_for_one_claim_do_not_answer_for_another():
     counter = "protocol P\nrequest Up\nrole N single:\n    n: int\n    on request Up: n += 1\n"
     search = Search(model_of(f"{counter}safety low: N.n < 2\nsafety positive: N.n >= 0\n"))

@@ -56,6 +56,7 @@ on timeout poll: done := true""",
 }
 
 
+@pytest.mark.regression
 @BOTH
 @pytest.mark.parametrize(
     "way", [pytest.param(w, marks=[pytest.mark.ci] * (w == "a branch")) for w in ENDLESS]
@@ -91,6 +92,8 @@ def test_an_event_is_taken_whatever_the_answer_is(way, clauses):
     assert status(ENDING[way], clauses) == "holds"
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 @BOTH
 @pytest.mark.parametrize("condition", ["ask ok()", "ask lookup() is some", "ask amount() < 100"])
 def test_an_answer_can_disable_a_handler_for_ever(condition, clauses):
@@ -100,6 +103,8 @@ def test_an_answer_can_disable_a_handler_for_ever(condition, clauses):
     assert status(f"on request Go when {condition}: done := true", fair) == "refuted"
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 @BOTH
 def test_a_fair_request_is_accepted_for_some_answer(clauses):
     one = "on request Go when ask ok(): done := true\n"
@@ -113,6 +118,8 @@ def test_an_answer_beyond_every_literal_can_keep_the_goal_away(test):
     assert status(f"limit: int = 50\n{START}{poll}") == "refuted"
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_an_instance_that_is_too_small_to_become_stable_decides_nothing():
     handlers = """on start:
     view := view.next.next
@@ -143,6 +150,8 @@ def after_crashes(handlers, **sizes):
     return eventually.decide(model, model.eventualities[0], 600.0, sizes=sizes).status
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 @pytest.mark.parametrize("way", RISING)
 def test_one_way_to_come_up_does_not_hide_another_that_lacks_values(way):
     assert after_crashes(RISING[way]) in ("refuted", "unknown")
@@ -228,6 +237,8 @@ def test_code_tests_the_guard_of_a_handler_that_is_assumed_never_to_run(never):
     assert "skip_Data" in actions
 
 
+@pytest.mark.regression(only=["*-0", "*assume open*"])
+@pytest.mark.slow(but=["*-0", "*assume open*"])
 @pytest.mark.ci
 @pytest.mark.parametrize(
     ("handlers", "code"),

@@ -29,7 +29,7 @@ pytestmark = pytest.mark.usefixtures("without_derived_lemmas")
 SPEC = "specs/flawed/one_phase_paxos.accord"
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_its_executions_are_those_of_the_model() -> None:
     model = compile_spec(SPEC).model.without_scenarios
     with Beside(Question(model, ("agreement", "validity"), 30.0, jobs=2)) as search:
@@ -52,7 +52,7 @@ def test_it_ends_when_nobody_needs_it_any_more() -> None:
     assert search.executions == ()
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_an_execution_ends_the_search_for_invariants(monkeypatch: pytest.MonkeyPatch) -> None:
     one = compile_spec(SPEC)
     plain = replace(one, model=one.model.without_scenarios)
@@ -62,6 +62,7 @@ def test_an_execution_ends_the_search_for_invariants(monkeypatch: pytest.MonkeyP
     assert report.inferred.notes == ()
 
 
+@pytest.mark.slow
 def test_the_search_for_invariants_is_in_the_time_that_is_told(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
@@ -79,6 +80,7 @@ def test_the_search_for_invariants_is_in_the_time_that_is_told(
     assert (report.status, report.seconds) == ("proved", 100.0)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("given", "work"), [({}, float("inf")), ({"search": 70}, 70)])
 def test_both_searches_get_the_time_limit_unless_an_option_says_less(
     monkeypatch: pytest.MonkeyPatch, tmp_path: Path, given: Any, work: float
@@ -145,7 +147,7 @@ safety below: not Climber.top
     assert len(search.find_violation("below", 600).trace.steps) == 6
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_the_search_ends_when_nothing_is_left_and_says_what_it_has_checked() -> None:
     *_, (name, last) = answers(Question(compile_text(ALARM).model, ("only_if_pressed",), 3600.0))
     assert name == "only_if_pressed"

@@ -18,6 +18,7 @@ def search(model, depth=16):
     return SymbolicSearch(model, {scope: rank for rank, scope in search_scopes(model)}, depth)
 
 
+@pytest.mark.slow
 def test_a_layer_holds_several_steps():
     model = model_of_file("flawed/two_phase_commit_majority.accord")
     found = check(model, search(model, 4).violation("agreement", allowance(60)))
@@ -25,6 +26,7 @@ def test_a_layer_holds_several_steps():
     assert found.bound.endswith("no execution has fewer steps")
 
 
+@pytest.mark.slow
 def test_only_the_work_that_is_left_goes_to_the_fewest_steps_of_all(monkeypatch):
     def late(*arguments, deepen=symbolic_search._deepen):
         found = deepen(*arguments)
@@ -50,6 +52,7 @@ def test_an_execution_ends_with_its_failed_assertion():
     assert found.trace.steps[-1].action.assertions
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["paxos", "timed_lease"], ids=["SAT", "Z3"])
 def test_a_search_ends_by_its_work_and_not_by_the_clock(name, monkeypatch):
     model = model_of_file(f"{name}.accord")

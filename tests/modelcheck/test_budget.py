@@ -101,14 +101,17 @@ def decided(text, sizes=()):
     return [one.sizes for one in found.instances if one.decides]
 
 
+@pytest.mark.slow
 def test_equal_messages_are_collapsed_if_they_fill_every_link():
     assert decided(ONE_CALL) == ["1 Db, 1 Client, any link capacity"]
 
 
+@pytest.mark.slow
 def test_crashes_are_bounded_if_the_number_of_copies_matters():
     assert decided(ONCE_ONLY) == ["1 Db, 1 Client, link capacity 4, up to 2 crashes"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("order", ["at most once", "fifo"])
 def test_collapsing_hides_no_stall_that_needs_many_copies(order):
     text = ONE_CALL.replace("at most once", order)
@@ -130,10 +133,12 @@ def test_the_range_of_integers_follows_from_the_requests():
     assert sizes == "1 Node, integers -63..82 (-2..2 and 17..21 in requests), up to 3 requests"
 
 
+@pytest.mark.ci
 def test_duplicates_are_bounded_if_they_are_counted():
     assert decided(TALLY) == ["1 Voter, 1 Counter, integers -8..8, up to 1 duplicate"]
 
 
+@pytest.mark.regression
 @pytest.mark.ci
 @pytest.mark.parametrize("clause", ["", " when stable"])
 def test_resends_wait_so_that_replies_have_room(clause):
@@ -159,6 +164,7 @@ eventually ends: true leads to Node.done
     assert decided(text, {DUPLICATES: 0})
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("clause", ["", " when stable"])
 def test_a_stall_is_found_exactly_if_the_budget_allows_it(clause):
     def needs(text, name, count):
@@ -200,7 +206,7 @@ def test_a_premise_beyond_the_budget_is_not_a_pass():
     assert "requests=1" in found.options[1]
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_only_liveness_takes_a_budget(tmp_path):
     (spec := tmp_path / "call.accord").write_text(ONE_CALL)
     result = accordant.verify(spec, size="crashes=1", jobs=1)
@@ -214,6 +220,7 @@ def test_only_liveness_takes_a_budget(tmp_path):
         accordant.explore(spec, size="crashes=1")
 
 
+@pytest.mark.slow
 def test_an_instance_that_is_too_large_gets_a_smaller_budget():
     model = model_of(ACCOUNT.replace("due += amount", "due := min(due + 1, 8)"))
     found = decide(model, model.eventualities[0], 600, states=6, sizes={"int value": 8}).verdict

@@ -78,6 +78,7 @@ def test_nor_is_an_execution_without_the_violation(found):
         confirmed(MODEL, structs.replace(found, trace=trace))
 
 
+@pytest.mark.ci
 def test_a_fault_in_the_compiled_evaluator_is_an_error_and_no_refutation(monkeypatch):
     """The spec is safe. Its evaluator is made to lose every update of `count`."""
     model = model_of(SPEC.replace("size(N.seen) < 3", "size(N.seen) < 2 or N.count[0] > 0"))

@@ -93,7 +93,7 @@ def test_it_gets_a_turn_with_and_without_inference(monkeypatch: pytest.MonkeyPat
     assert any(isinstance(one, Reachable) for _, one in answers(Question(model, ("closed",), LONG)))
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_an_assertion_fails_in_the_last_step(only_in_c) -> None:
     model, assertion = lock()
     found = confirmed(model, NoveltySearch(model).violation(assertion, LONG))
@@ -116,7 +116,7 @@ role Node single never crashes:
     assert isinstance(confirmed(model, NoveltySearch(model).violation(None, LONG)), Reachable)
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_the_end_of_an_instance_is_no_violation(only_in_c) -> None:
     assert NoveltySearch(lock()[0]).violation("has_more", 1) is None
 
@@ -141,7 +141,7 @@ def test_a_wrong_step_is_noticed_without_a_violation(only_in_c, monkeypatch) -> 
         NoveltySearch(lock()[0]).violation("has_more", 1)
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_one_seed_with_one_job_repeats_and_more_jobs_take_more_seeds(only_in_c, monkeypatch):
     monkeypatch.setattr(compiled, "_ALONE", 1)
     monkeypatch.setattr(build, "usable_cpus", lambda: 3)
@@ -170,6 +170,7 @@ def test_without_a_compiler_walks_remain_and_the_report_says_what_to_do(monkeypa
 
 
 @pytest.mark.ci
+@pytest.mark.slow(but=["shard_lease"])
 @pytest.mark.parametrize("name", ["shard_lease", "price_cache"])
 def test_two_events_may_have_to_lie_between_250_and_1000_ms_apart(name, only_in_c) -> None:
     model = compile_spec(ROOT / f"benchmarks/broken/{name}.accord").model

@@ -51,6 +51,7 @@ def hasten(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 @pytest.mark.ci
+@pytest.mark.slow(but=["liveness"])
 @pytest.mark.parametrize("kind", SPECS)
 def test_the_counterexample_depends_on_no_clock_and_no_cache(
     kind: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
@@ -65,7 +66,7 @@ def test_the_counterexample_depends_on_no_clock_and_no_cache(
     assert counterexample(warm.text) == counterexample(cold.text)
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_an_unfinished_search_always_ends_at_the_same_state(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:

@@ -72,7 +72,7 @@ LEAVES = "leaves: forall c: Client: c is Holding leads to c is Idle"
 LEFT = "forall c: Client: c is Leaving leads to c is Idle"
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("handler", "what", "status"),
     [
@@ -144,6 +144,8 @@ eventually answered: forall c: Client: c.asked leads to c.answered
 """
 
 
+@pytest.mark.ci
+@pytest.mark.slow(only=["arm again-on recover: arm again-None"])
 @pytest.mark.parametrize(
     ("arm", "recover", "ending"),
     [
@@ -164,6 +166,7 @@ def test_timers_run_only_if_they_are_armed(arm: str, recover: str, ending: Seque
         assert steps(verdict)[-len(ending) :] == ending
 
 
+@pytest.mark.slow
 def test_two_phase_commit_blocks_without_its_coordinator() -> None:
     model = model_of((SPECS / "flawed" / "two_phase_commit_blocking.accord").read_text("utf-8"))
     verdict = decide(model, model.eventualities[0], 60.0).verdict
@@ -197,7 +200,7 @@ eventually WHAT
 """
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("what", "found"),
     [
@@ -223,7 +226,7 @@ def test_an_instance_ends(what: str, found: object) -> None:
         assert {instance.lacks for instance in verdict.instances} == found
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_the_evaluator_finds_the_same(monkeypatch: pytest.MonkeyPatch) -> None:
     def none(*given: Any, **named: Any) -> NoReturn:
         raise NoCompiler
@@ -237,7 +240,7 @@ def test_the_evaluator_finds_the_same(monkeypatch: pytest.MonkeyPatch) -> None:
     assert "without a C compiler" in evaluated[1].verdict.skipped[0].reason
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_what_is_not_seen_whole_is_unknown() -> None:
     model = lock(LEAVES)
     verdict = decide(model, model.eventualities[0], 60.0, states=20).verdict
@@ -245,6 +248,7 @@ def test_what_is_not_seen_whole_is_unknown() -> None:
     assert verdict.reason.startswith("more than 20 states with 1 Server, 2 Client")
 
 
+@pytest.mark.slow
 def test_what_holds_is_remembered(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     model, cache = (
         model_of(GROWING.replace("WHAT", "d: true leads to exists s: Server: s.term > zero")),

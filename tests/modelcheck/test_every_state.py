@@ -42,6 +42,7 @@ def flawed(name: str) -> Model:
     return compile_file(FLAWED / f"{name}.accord").model
 
 
+@pytest.mark.slow
 def test_the_shortest_execution_is_found_with_the_engine_and_without(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
@@ -64,6 +65,7 @@ def start_of(model: Model, sizes: dict[str, int]) -> Structure:
     return every_state.begin(model, next(growing_scopes(model, sizes)))[0][0]
 
 
+@pytest.mark.ci
 def test_a_visit_goes_on_where_it_was_saved(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -86,7 +88,7 @@ def test_a_visit_goes_on_where_it_was_saved(
     assert not list(tmp_path.rglob("*.states"))
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_memory_and_time_are_limits() -> None:
     model = compile_file(HERE.parent / "native" / "two_phase_tla.accord").model
     full = explore(model, ExploreOptions({"RM": 9}, memory=64 << 20, symmetric=False))
@@ -103,6 +105,7 @@ def test_instances_grow_from_the_smallest() -> None:
     assert [dict(scope.sizes) for scope in growing_scopes(model, whole)] == [whole]
 
 
+@pytest.mark.slow
 def test_the_evaluator_counts_as_the_engine_does() -> None:
     model = flawed("one_phase_paxos")
     start = start_of(model, {"Acceptor": 2, "Proposer": 1, "Learner": 1, "Value": 1, "Ballot": 2})
@@ -125,6 +128,7 @@ def all_that_is_broken(visit: Visit) -> list[tuple[str, int]]:
         visit.pass_by([claim for claim, _ in found])
 
 
+@pytest.mark.ci
 def test_neither_goes_past_broken_safety() -> None:
     model = flawed("shard_transfer_two_servers")
     start = start_of(model, {"Node": 2, "Key": 1, "Value": 1, "Epoch": 2})
@@ -144,6 +148,7 @@ def test_few_states_need_no_compiler(monkeypatch: pytest.MonkeyPatch) -> None:
     assert Sweep(model, scopes).violation("nobody_else", 60) is None
 
 
+@pytest.mark.slow
 def test_a_sweep_answers_for_all_claims_and_goes_past_no_broken_safety() -> None:
     model = flawed("two_phase_commit_majority")
     sweep = Sweep(model, [next(growing_scopes(model, {"Participant": 3, "Transaction": 1}))])

@@ -88,6 +88,7 @@ assume sane: forall n: Node: n.margin > 10
     assert phrases(text) == ["Node.margin 11 or 20", "length 498..502 or 1000"]
 
 
+@pytest.mark.slow
 def test_copied_integers_give_as_many_states_as_an_opaque_type(tmp_path: Path) -> None:
     counts = []
     for kind, size in (("int", "int=2"), ("Value", "int=2,Value=3")):
@@ -98,6 +99,7 @@ def test_copied_integers_give_as_many_states_as_an_opaque_type(tmp_path: Path) -
     assert counts[0] == counts[1] > 20
 
 
+@pytest.mark.ci
 def test_a_violation_with_few_values_is_an_execution_of_the_spec(tmp_path: Path) -> None:
     path = tmp_path / "register.accord"
     path.write_text(register(claim="Backup.held is none or Backup.held = Primary.held"))

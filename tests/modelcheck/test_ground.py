@@ -118,7 +118,8 @@ def meaning(ground: Grounder, structure: Structure) -> Iterator[Literal]:
                 yield cases.get(place, FALSE_LITERAL)
 
 
-@pytest.mark.default_cases("18", "21", "30")
+@pytest.mark.ci
+@pytest.mark.slow(but=["18", "21", "30", "7"])
 @pytest.mark.parametrize("seed", range(40))
 def test_steps_are_the_evaluators_steps(seed: int) -> None:
     rng = random.Random(seed)

@@ -19,6 +19,7 @@ def test_a_circuit_holds_its_terms_only_through_a_vector(monkeypatch) -> None:
     assert len(circuit._kept) >= before + 20
 
 
+@pytest.mark.ci
 def test_the_time_limit_interrupts_z3_while_it_reads_a_clause() -> None:
     """Z3 flattens each of the nested conjunctions, which takes quadratic time."""
     circuit = IntegerCircuit()

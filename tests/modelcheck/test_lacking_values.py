@@ -121,11 +121,15 @@ RIGHT = {
 }
 
 
+@pytest.mark.regression(only=["condition", "inner loop", "next", "plus", "stable", "twice"])
+@pytest.mark.ci
+@pytest.mark.slow(only=["answer", "every", "operation", "procedure", "request"])
 @pytest.mark.parametrize("text", RIGHT.values(), ids=RIGHT.keys())
 def test_a_next_value_in_a_loop_refutes_nothing(text: str) -> None:
     assert isinstance(decided(text), Possible)
 
 
+@pytest.mark.ci
 def test_a_pass_names_the_bound_on_a_loop_that_takes_next_values() -> None:
     """The claim is false after 29 requests, which no instance has the values for."""
     verdict = decided("""protocol Growing
@@ -147,6 +151,7 @@ eventually ends: true leads to Node.done
     assert verdict.budget == "up to 2 requests"
 
 
+@pytest.mark.ci
 def test_only_a_loop_may_need_further_values() -> None:
     text = edited(
         PINGS,
@@ -163,6 +168,7 @@ def test_a_next_value_in_a_loop_leaves_no_state_stuck() -> None:
     assert isinstance(possible.decide(model, model.possibilities[0], 60).verdict, Possible)
 
 
+@pytest.mark.regression
 @pytest.mark.ci
 def test_a_timed_lasso_does_not_stop_for_a_next_value() -> None:
     text = edited(
@@ -183,6 +189,7 @@ def test_broken_replication_is_refuted_by_its_own_bug() -> None:
     assert loop == {"on_timeout_beat", "on_append"}
 
 
+@pytest.mark.regression
 @pytest.mark.ci
 def test_repaired_replication_holds() -> None:
     text = (SPECS / "catch_up_fixed.accord").read_text("utf-8")

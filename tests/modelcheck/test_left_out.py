@@ -47,7 +47,8 @@ def explored(tmp_path: Path, text: str, **options: object) -> accordant.ExploreR
     return accordant.explore(path, **options)
 
 
-@pytest.mark.default_cases("outputs")
+@pytest.mark.regression
+@pytest.mark.ci
 @pytest.mark.parametrize("claim", EQUAL.values(), ids=EQUAL.keys())
 def test_equal_readings_are_named_and_searched(tmp_path: Path, claim: str) -> None:
     result = explored(tmp_path, STAMPS.replace("CLAIM", claim), size="Node=2,tick=2")
@@ -55,12 +56,15 @@ def test_equal_readings_are_named_and_searched(tmp_path: Path, claim: str) -> No
     assert all(one["missing"] for one in result.data["instances"] if one["complete"])
 
 
-@pytest.mark.default_cases("distinct")
+@pytest.mark.regression
+@pytest.mark.ci
 @pytest.mark.parametrize("text", [DISTINCT, ASCENDING], ids=["distinct", "ascending"])
 def test_a_spec_that_counts_its_inputs_gets_the_whole_range(tmp_path: Path, text: str) -> None:
     assert explored(tmp_path, text.replace(" = -100", ""), size="int=6").violated == "bounded"
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_an_instance_with_few_values_is_not_all_states(tmp_path: Path) -> None:
     text = DISTINCT.replace(" = -100", "").replace("< 10", ">= 0").replace("count += 1", "pass")
     result = explored(tmp_path, text, size="int=2")
@@ -69,6 +73,7 @@ def test_an_instance_with_few_values_is_not_all_states(tmp_path: Path) -> None:
     assert "1 with values left out" in result.text.splitlines()[-1]
 
 
+@pytest.mark.slow
 def test_a_claim_can_fail_with_integers_of_radius_zero(tmp_path: Path) -> None:
     result = explored(tmp_path, DISTINCT, size="int=0")
     assert (result.status, result.data["too_small_for"]) == ("holds", {})

@@ -3,6 +3,8 @@
 import accordant
 import pytest
 
+pytestmark = pytest.mark.ci
+
 BELL = """protocol Ring
 network reliable
 request Press
@@ -31,7 +33,6 @@ def notes(result):
     return [one for one in result.data["findings"] if one["kind"] == "assumed_assertion"]
 
 
-@pytest.mark.ci_cases("rings")
 @pytest.mark.parametrize("claim", ["rings", "may_ring"])
 def test_a_failing_assertion_fails_the_run(tmp_path, claim):
     result = verified(tmp_path, "rung", claim)
@@ -53,13 +54,11 @@ def test_an_assertion_that_holds_leaves_a_claim_undecided(tmp_path):
     assert (result.exit_code, result.data["properties"], notes(result)) == (3, [], [])
 
 
-@pytest.mark.slow
 def test_an_assertion_that_needs_no_invariant_is_not_mentioned(tmp_path):
     result = verified(tmp_path, "pressed")
     assert (result.exit_code, result.data["properties"], notes(result)) == (0, [], [])
 
 
-@pytest.mark.ci
 @pytest.mark.parametrize("invariant", ["", "invariant heard: Bell.rung implies Bell.pressed\n"])
 def test_an_assertion_that_needs_an_invariant_counts_only_with_it(tmp_path, invariant):
     spec = tmp_path / "bell.accord"

@@ -112,6 +112,8 @@ def test_a_reliable_message_takes_along_those_ahead_of_it() -> None:
     assert handlers(stalls) == ["on_request_go", "on_first"]
 
 
+@pytest.mark.ci
+@pytest.mark.slow(but=[""])
 @pytest.mark.parametrize("order", ORDERS)
 def test_reliability_needs_both_ends(order: str) -> None:
     text = two(f"reliable {order}", ARRIVES)
@@ -130,6 +132,7 @@ def test_a_reliable_message_waits_for_a_node_that_is_down(order: str) -> None:
     assert isinstance(leads_to(text.replace("    second:", "    durable second:")), Possible)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("order", ORDERS)
 def test_a_handler_that_asks_does_not_ignore_a_message(order: str) -> None:
     text = two(f"reliable {order}", ARRIVES).replace("request Go\n", "request Go\nask fine: bool\n")
@@ -140,6 +143,8 @@ def test_a_handler_that_asks_does_not_ignore_a_message(order: str) -> None:
     assert isinstance(leads_to(text.replace("on Second : second := true", sometimes)), Reachable)
 
 
+@pytest.mark.ci
+@pytest.mark.slow(only=["fifo"])
 @pytest.mark.parametrize("network", ["at most once", "fifo", "reliable", "reliable fifo"])
 def test_retransmission_gets_through(network: str) -> None:
     verdict = leads_to(retry(network))
@@ -148,6 +153,7 @@ def test_retransmission_gets_through(network: str) -> None:
     assert lacks == ({"place on a full link"} if "fifo" in network else set())
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("network", ["at most once", "fifo", "reliable fifo"])
 @pytest.mark.parametrize(
     ("faults", "without"), [("stops", ""), ("never crashes", "without Receiver")]
@@ -179,18 +185,21 @@ def test_a_consumed_message_leaves_a_stuck_state() -> None:
     assert len(handlers(stays_possible(two("at most once", claim, "when first")))) == 2
 
 
+@pytest.mark.ci
 def test_a_full_link_leaves_no_stuck_state() -> None:
     many = "        send First to Receiver\n"
     text = two("fifo", "possible arrives: Receiver.second").replace(many, many * 3)
     assert isinstance(stays_possible(text), Possible)
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("order", ["at most once", "fifo"])
 def test_a_state_is_stuck_in_spite_of_retransmission(order: str) -> None:
     text = retry(order, "stops") + "possible done: Sender.done\n"
     assert handlers(stays_possible(text)) == ["crash"]
 
 
+@pytest.mark.slow
 def test_explore_grows_the_capacity_and_states_it(tmp_path: Path) -> None:
     spec = tmp_path / "two.accord"
     spec.write_text(two("fifo", IN_ORDER))
@@ -206,6 +215,7 @@ def test_explore_grows_the_capacity_and_states_it(tmp_path: Path) -> None:
     assert accordant.explore(spec).violated == "in_order"
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("order", ["at most once", "fifo"])
 def test_the_native_engine_counts_as_the_evaluator_does(order: str) -> None:
     model = model_of(retry(order, "stops"))
@@ -241,6 +251,7 @@ def test_a_scenario_cannot_overtake_on_a_fifo_link() -> None:
     assert "next on its link" in verdicts[1].reason
 
 
+@pytest.mark.slow
 def test_a_link_that_is_never_empty_keeps_its_capacity(tmp_path: Path) -> None:
     spec = tmp_path / "stream.accord"
     spec.write_text("""protocol Stream
@@ -261,6 +272,7 @@ safety few: Node.turns < 4
     assert len(result.data["execution"]["steps"]) == 5
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("network", ["at most once", "reliable", "reliable fifo"])
 def test_a_livelock_is_found_on_links(network: str) -> None:
     verdict = leads_to(f"""protocol Rounds

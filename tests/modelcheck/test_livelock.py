@@ -69,7 +69,11 @@ LIVELOCKS = {
 }
 
 
-@pytest.mark.default_cases("a growing set", "a timer per round", "an ordered type")
+@pytest.mark.regression(
+    only=["a timer per round", "every answer is stale", "never resends", "steps of two"]
+)
+@pytest.mark.ci
+@pytest.mark.slow(only=["duelling proposers"])
 @pytest.mark.parametrize("name", LIVELOCKS)
 def test_a_livelock_is_refuted(name):
     verdict = verdict_on(LIVELOCKS[name])
@@ -94,6 +98,8 @@ LIVE = {
 }
 
 
+@pytest.mark.ci
+@pytest.mark.slow(only=["any answer will do", "the first message is resent"])
 @pytest.mark.parametrize("name", LIVE)
 def test_growing_rounds_alone_are_no_livelock(name):
     verdict = verdict_on(LIVE[name])
@@ -111,6 +117,8 @@ BY_REQUEST = (
 )
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_requests_that_use_up_the_values_of_an_instance_can_starve_the_goal():
     # With a new round before each retry, every message is sent only once and may be lost.
     assert verdict_on(BY_REQUEST).endless.raised == ("Round",)

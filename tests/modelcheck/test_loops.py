@@ -3,6 +3,7 @@
 from collections.abc import Sequence
 from itertools import combinations
 
+import pytest
 from accordant.modelcheck.liveness.fair_cycles import Graph, Kind, fair_part, loop
 from hypothesis import given
 from hypothesis import strategies as st
@@ -53,6 +54,7 @@ def is_closed(states: set[int], steps: Sequence[tuple[int, int]]) -> bool:
     return True
 
 
+@pytest.mark.ci
 @given(st.lists(EVENTS, min_size=STATES, max_size=STATES), EDGES)
 def test_a_fair_loop_is_found_if_there_is_one(
     can: list[int], edges: list[tuple[int, int, int, int, bool]]

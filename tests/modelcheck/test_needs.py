@@ -95,6 +95,7 @@ def test_an_assertion_has_needs():
     assert [*claim_needs(model).values()] == [{"Item": 2}]
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("name", ["paxos", "shard_transfer", "raft_election"])
 def test_the_solver_finds_no_violating_state_below_the_least_sizes(name):
     model = replace(compile_spec(f"specs/{name}.accord").model, actions=())
@@ -146,6 +147,7 @@ def test_only_instances_in_which_a_claim_can_fail_count_as_checked():
     assert (complete.sizes, partial) == ("1 Registrar, 2 Applicant, 1 Handle", ())
 
 
+@pytest.mark.slow
 def test_an_instance_that_was_not_finished_is_partial():
     model = model_of(GREEDY.replace("!= some applicant", "is none", 1))
     sweep = Sweep(model, [scope_of(model, Applicant=5, Handle=5)])

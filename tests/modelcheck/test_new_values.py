@@ -13,6 +13,8 @@ from accordant.verdict import Possible, Reachable, Unknown
 
 from tests.compiling import model_of
 
+pytestmark = pytest.mark.ci
+
 SPECS = Path(__file__).parent / "new_values"
 
 POOL = """
@@ -412,19 +414,7 @@ def verdict(text, stable=False, sizes=None):
     return confirmed(model, decide(model, model.eventualities[0], 300, sizes=sizes or {}).verdict)
 
 
-@pytest.mark.default_cases(
-    "a pick-*",
-    "a timer that each new key restarts-plain",
-    "a second tenant-plain",
-    "a greater key for each job-plain",
-    "a number for each job-plain",
-    "variables that hold finished jobs-plain",
-    "a chain of*-plain",
-    "a backlog once three*-plain",
-    "a backlog that a parameter allows-plain",
-    "a backlog with three nodes-plain",
-    "a counter above a literal-plain",
-)
+@pytest.mark.regression
 @pytest.mark.parametrize("network", ["plain", "stable"])
 @pytest.mark.parametrize("name", FALSE)
 def test_new_values_starve_an_old_one(name, network):
@@ -433,14 +423,26 @@ def test_new_values_starve_an_old_one(name, network):
     assert found.endless.raised
 
 
-@pytest.mark.default_cases("all at once-*", "one job at a time-plain", "some *-plain")
+@pytest.mark.slow(
+    but=["a queue-plain", "all at once-plain", "one job at a time-plain", "some *-plain"]
+)
 @pytest.mark.parametrize("network", ["plain", "stable"])
 @pytest.mark.parametrize("name", TRUE)
 def test_a_fair_design_holds(name, network):
     assert isinstance(verdict(TRUE[name], stable=network == "stable"), Possible)
 
 
-@pytest.mark.default_cases("a constant for each job-plain", "a timer that*-plain")
+@pytest.mark.regression(
+    only=[
+        "a clock-plain",
+        "a constant for each job-plain",
+        "a list of all finished jobs-plain",
+        "a message for each finished job-plain",
+        "a set in a message-plain",
+        "a timer that runs for ever for each job-stable",
+    ]
+)
+@pytest.mark.slow(but=["*-plain", "a timer that runs for ever for each job-stable"])
 @pytest.mark.parametrize("network", ["plain", "stable"])
 @pytest.mark.parametrize("name", NOT_CONFIRMED)
 def test_starvation_that_cannot_be_replayed_does_not_pass(name, network):
@@ -450,6 +452,7 @@ def test_starvation_that_cannot_be_replayed_does_not_pass(name, network):
     assert why in found.reason
 
 
+@pytest.mark.slow(but=["50"])
 @pytest.mark.parametrize("limit", [15, 50])
 def test_a_cycle_that_ends_after_some_turns_refutes_nothing(limit):
     limited = POOL.replace("when job", f"when size(done) < {limit} and job")
@@ -459,16 +462,19 @@ def test_a_cycle_that_ends_after_some_turns_refutes_nothing(limit):
     assert verdict(limited, sizes={REQUESTS: 3}).budget.startswith("up to 3 requests")
 
 
+@pytest.mark.regression
 @pytest.mark.parametrize("stable", [False, True])
 def test_two_variables_do_not_use_up_the_inputs(stable):
     assert isinstance(verdict(RECENT, stable), Reachable)
 
 
+@pytest.mark.regression
 @pytest.mark.parametrize("stable", [False, True])
 def test_starvation_beside_a_request_that_is_always_owed_does_not_pass(stable):
     assert isinstance(verdict(READERS, stable), Unknown)
 
 
+@pytest.mark.slow
 def test_the_verdict_names_the_values_that_were_in_use():
     assert verdict(TRUE["all at once"]).budget == "up to 3 values of Job at a time"
     assert (
@@ -478,6 +484,7 @@ def test_the_verdict_names_the_values_that_were_in_use():
     assert "integer inputs within 2" in verdict(TRUE["all integers at once"]).budget
 
 
+@pytest.mark.regression
 def test_the_verdict_says_if_some_instances_had_no_new_values(monkeypatch):
     several = claiming(
         TRUE["all at once"].replace(" single", ""),
@@ -487,12 +494,13 @@ def test_the_verdict_says_if_some_instances_had_no_new_values(monkeypatch):
     assert verdict(several).budget == "up to 3 values of Job at a time (2 in all in some instances)"
 
 
+@pytest.mark.slow
 def test_a_step_that_exceeds_the_length_of_lists_is_no_deadlock():
     found = verdict(NOT_CONFIRMED["a list of all finished jobs"], stable=True, sizes={"Job": 3})
     assert not isinstance(found, Reachable) or found.endless.raised
 
 
-@pytest.mark.ci
+@pytest.mark.slow(only=["a backlog once a job is done", "a stack"])
 @pytest.mark.parametrize(
     "name",
     ["a stack", "the least integer", "the greatest ordered value", "a backlog once a job is done"],
@@ -517,7 +525,8 @@ def test_c_takes_the_renewals_that_python_does(name, monkeypatch):
     assert compared
 
 
-@pytest.mark.default_cases("new_question_each_time-*")
+@pytest.mark.regression(only=["new_question_each_time-*"])
+@pytest.mark.slow(but=["new_question_each_time-*"])
 @pytest.mark.parametrize(
     ("name", "ending"),
     [
@@ -531,19 +540,20 @@ def test_verify_shows_the_execution(name, ending):
     assert ending in str(result)
 
 
+@pytest.mark.regression
 def test_each_request_of_a_budget_can_have_a_value_of_its_own():
     stalls = TRUE["all at once"].replace("every 100:", "every 100:\n        require size(open) < 3")
     assert verdict(stalls, sizes={REQUESTS: 2}).budget.endswith("2 values of Job in all")
     assert isinstance(verdict(stalls, sizes={REQUESTS: 3}), Reachable)
 
 
-@pytest.mark.ci
+@pytest.mark.regression
 def test_starvation_is_seen_in_an_instance_that_is_too_large():
     model = model_of((SPECS / "outbox.accord").read_text("utf-8"))
     assert decide(model, model.eventualities[0], 600, states=12_000).status == "refuted"
 
 
-@pytest.mark.ci
+@pytest.mark.regression
 def test_starvation_by_only_some_integers_does_not_pass():
     even = with_integers(POOL).replace("when job", "when job % 2 = 0 and job")
     assert not isinstance(verdict(even), Possible)

@@ -94,6 +94,7 @@ def test_it_says_what_it_never_reached() -> None:
     assert (some.bound.unreached, some.bound.outputs) == (("Bank.on_request_close",), ("Closed",))
 
 
+@pytest.mark.ci
 def test_lists_and_links_have_no_bounds_and_keep_their_order() -> None:
     model = model_of(STREAM)
     found = {one.name: one for one in NoveltySearch(model).violations(None, 0.5)}
@@ -155,6 +156,7 @@ def test_no_process_has_other_results() -> None:
     assert len(outputs) == 1
 
 
+@pytest.mark.ci
 def test_a_scenario_may_need_an_amount_that_no_instance_has() -> None:
     text = WALLET + "scenario large:\n    with b: Bank\n    b: request Deposit(_)\n"
     model = model_of(text + "    b: request Deposit(_)\n    expect b.balance = 4950 + 2475\n")
@@ -183,6 +185,7 @@ safety never: not N.found
     assert next(deep_lines(deep(some.bound))) == "0 steps in executions of up to 0 steps, with 1 N"
 
 
+@pytest.mark.ci
 def test_a_drawn_constant_leaves_the_fields_of_other_cases_blank() -> None:
     model = model_of("""protocol Modes
 union Mode: Off, Limit(most: int)
@@ -261,6 +264,7 @@ safety rare: Node.visits[[1, 1]] < 3
     assert len(confirmed(model, violation(model, "rare")).trace.steps) == 3
 
 
+@pytest.mark.regression
 def test_several_nodes_may_have_a_constant_union_with_an_integer() -> None:
     model = model_of("""protocol Modes
 union Mode: Off, Limit(most: int)

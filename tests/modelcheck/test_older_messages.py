@@ -36,6 +36,7 @@ def verdict(text, sizes):
     return confirmed(model, decide(model, model.eventualities[0], 120, sizes=sizes).verdict)
 
 
+@pytest.mark.regression
 @pytest.mark.ci
 def test_the_verdict_names_the_bound_that_hides_the_exchange():
     assert verdict(PAIR, {}).budget == "up to 1 older message in an endless exchange"

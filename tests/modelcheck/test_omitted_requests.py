@@ -20,6 +20,7 @@ OF_MONTHS = ("x: int", "x: Month")
 CHECKING = "\n    timer check\n    on start: arm check\n    on timeout check:\n        arm check\n"
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     "code", [CODE, ":\n        if x * 7 = 7000: paid := true", ": paid := paid or x // 100 = 25"]
 )

@@ -48,6 +48,7 @@ def repeats_in(text):
     return repeats_for_ever(run, row, environment)
 
 
+@pytest.mark.ci
 def test_timers_that_stay_in_step_miss_the_goal_for_ever():
     assert repeats()
 
@@ -81,6 +82,7 @@ eventually ends when stable with fair {fair}: forall n: Node: not n.done leads t
 """
 
 
+@pytest.mark.regression
 @pytest.mark.parametrize(
     ("event", "fair"),
     [("timeout look", "ready"), ("request Poke", "ready, Poke")],

@@ -17,6 +17,7 @@ def status(text):
     return decide(model, model.possibilities[0], 600.0).status
 
 
+@pytest.mark.regression
 @pytest.mark.parametrize("other", ["Abandon", "Wait", "Finish2", "FinishLater", "FinA", "FINE"])
 def test_the_verdict_is_what_the_code_does(other, tmp_path):
     text = PICK.replace("Abandon", other)

@@ -40,6 +40,8 @@ def lamps(what: str, formula: str) -> Model:
     return model_of(LAMPS.replace("WHAT", what).replace("FORMULA", formula))
 
 
+@pytest.mark.ci
+@pytest.mark.slow(only=["*-holds"])
 @pytest.mark.parametrize(
     ("what", "formula", "status"),
     [
@@ -84,6 +86,7 @@ def test_what_is_not_found_out_is_unknown() -> None:
     assert isinstance(verdict, Unknown)
 
 
+@pytest.mark.slow
 def test_what_holds_is_remembered(tmp_path: Path) -> None:
     model = lamps("seen", "Keeper.lit or Keeper is down")
     (possibility,) = model.possibilities
@@ -93,6 +96,7 @@ def test_what_holds_is_remembered(tmp_path: Path) -> None:
     assert decide(model, possibility, 0.0, cache) == first
 
 
+@pytest.mark.slow
 def test_ordered_values_do_not_run_out() -> None:
     """In an instance with two values there is no greater one, but in truth there always is."""
     model = model_of(
@@ -128,6 +132,7 @@ PICK = "\n        pick next in Height where next > now\n        now := next"
 NEXT = "now := now.next"
 
 
+@pytest.mark.regression
 @pytest.mark.parametrize(
     ("sort", "what", "formula", "status"),
     [
@@ -155,6 +160,8 @@ def test_further_values_are_added_as_long_as_they_may_help(
     assert decide(model, model.possibilities[0], 60.0).status == status
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_a_node_that_must_climb_often_is_not_stuck() -> None:
     model = model_of(
         """
@@ -209,6 +216,8 @@ def test_what_an_earlier_handler_takes_is_no_step_of_a_later_one(value: str, sta
     assert decide(model, model.possibilities[0], 60.0).status == status
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 @pytest.mark.parametrize("assumed", ["f > 3", "f >= total Lamp and f >= 5"])
 def test_parameters_may_be_greater_than_the_number_of_nodes(assumed: str) -> None:
     text = LAMPS.replace("WHAT", "seen").replace("FORMULA", "Keeper.lit or Keeper is down")
@@ -216,6 +225,7 @@ def test_parameters_may_be_greater_than_the_number_of_nodes(assumed: str) -> Non
     assert decide(model, model.possibilities[0], 60.0).status == "holds"
 
 
+@pytest.mark.ci
 def test_two_phase_commit_blocks_without_its_coordinator() -> None:
     path = SPECS / "flawed" / "two_phase_commit_blocking.accord"
     model = model_of(path.read_text(encoding="utf-8"))
@@ -227,6 +237,7 @@ def test_two_phase_commit_blocks_without_its_coordinator() -> None:
     ]
 
 
+@pytest.mark.slow
 def test_a_value_that_is_written_in_a_branch_is_the_only_one() -> None:
     """Further values of `Tick` are still free."""
     model = model_of(

@@ -80,13 +80,17 @@ def test_it_agrees_with_the_graph(text, is_false, request):
     assert isinstance(probed(model), Reachable) is is_false
 
 
+@pytest.mark.slow(
+    but=["a goal that comes and goes", "a lost message, after the premise has passed"]
+)
 @pytest.mark.parametrize(("text", "is_false"), CASES.values(), ids=CASES)
 def test_its_graphs_need_no_concrete_times(text, is_false, only_the_probe, monkeypatch):
     monkeypatch.setattr(Lassos, "like", lambda *_: None)
     assert isinstance(probed(model_of(text)), Reachable) is is_false
 
 
-@pytest.mark.slow_cases("1", "2")
+@pytest.mark.regression(only=["0"])
+@pytest.mark.slow(but=["0"])
 @pytest.mark.parametrize("seed", range(3))
 def test_a_livelock_that_needs_three_servers_and_two_leaders_is_refuted(seed):
     result = accordant.verify(SNAPSHOTS, seed=seed, jobs=1, cache=False, timeout=3600)
@@ -105,6 +109,7 @@ def test_a_bug_that_needs_two_of_something_is_refuted(name, seed):
     assert {claim["status"] for claim in result.data["eventualities"]} == {"refuted"}
 
 
+@pytest.mark.slow
 def test_its_repair_is_not_refuted(only_the_probe):
     assert isinstance(probed(compile_spec(REPAIRED).model), Unknown)
 

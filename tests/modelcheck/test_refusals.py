@@ -90,6 +90,7 @@ ADVISED = {
 """A spec, the line of its refusal, and the edit that the refusal advises."""
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("name", ADVISED)
 def test_following_the_advice_gives_a_verdict(name):
     def decided(text):

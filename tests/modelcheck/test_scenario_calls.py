@@ -78,11 +78,14 @@ HAPPEN = {
 }
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 @pytest.mark.parametrize(("steps", "expectation"), HAPPEN.values(), ids=HAPPEN.keys())
 def test_a_call_matches_any_await(steps: list[str], expectation: str) -> None:
     assert isinstance(verdict(steps, expectation), Reachable)
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("call", ["c: Db.store_2(1)", "c: Db.store(2)", "o: Db.store(1)"])
 def test_a_number_the_arguments_and_the_caller_still_select(call: str) -> None:
     assert isinstance(verdict(["c: request Twice", f"{call} runs"], "true"), Impossible)

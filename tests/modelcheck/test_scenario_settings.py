@@ -40,6 +40,7 @@ def verdict_of(text: str) -> object:
     return confirmed(model, decide(model, model.scenarios[0], 600.0).verdict)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("limit", [12_345, -7])
 def test_the_execution_has_the_constants(limit: int) -> None:
     found = verdict_of(spec(ALL.format(limit, "true"), f"a.gone and a.limit = {limit}"))
@@ -85,6 +86,7 @@ def test_wrong_settings_are_reported(settings: str, message: str) -> None:
     assert message in diagnostic.message
 
 
+@pytest.mark.ci
 def test_an_undecided_scenario_continues_beside_the_search(monkeypatch: pytest.MonkeyPatch) -> None:
     events: list[object] = []
 

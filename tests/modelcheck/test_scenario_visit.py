@@ -119,7 +119,7 @@ def told(result: ScenarioResult) -> tuple[object, ...]:
             return (reason,)
 
 
-@pytest.mark.default_cases("spec3-given3", "spec5-given5")
+@pytest.mark.ci
 @pytest.mark.parametrize(("spec", "given"), CASES)
 def test_the_engine_answers_as_the_evaluator_does(
     spec: str, given: str, monkeypatch: pytest.MonkeyPatch
@@ -135,6 +135,7 @@ def _late(*_: object) -> None:
     raise OutOfTime
 
 
+@pytest.mark.slow
 def test_what_takes_the_evaluator_long_is_found() -> None:
     """These lamps can be lit in 2^14 ways, which differ in no more than names."""
     model = model_of(FOURTEEN_LAMPS)
@@ -144,7 +145,7 @@ def test_what_takes_the_evaluator_long_is_found() -> None:
     assert decide(model, model.scenarios[0], 60.0).status == "does not happen"
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_another_proposer_finishes_after_a_crash() -> None:
     """All of these steps are open but two; the evaluator comes to eight of them in a minute."""
     given = """with p, q: Proposer, a, b, c: Acceptor, l: Learner; p: request Propose(v); ...;
@@ -155,7 +156,7 @@ def test_another_proposer_finishes_after_a_crash() -> None:
     assert str(bound).endswith("no execution that matches sample is shorter")
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_an_instance_with_enough_spare_values_decides(monkeypatch: pytest.MonkeyPatch) -> None:
     """Four lamps use four values. With one more there are too many states for the evaluator."""
     spec = (
@@ -175,6 +176,8 @@ def test_an_instance_with_enough_spare_values_decides(monkeypatch: pytest.Monkey
     assert result_of(spec, given).status == "unknown"
 
 
+@pytest.mark.ci
+@pytest.mark.slow(only=["*-ok-*", "-true-*"])
 @pytest.mark.parametrize(
     ("constant", "guard", "steps", "said"),
     [
@@ -199,6 +202,7 @@ role Node:
     assert str(told(result_of(spec, f"with n: Node; {steps}; expect n.done"))[1]).endswith(said)
 
 
+@pytest.mark.ci
 def test_the_engine_notes_which_values_are_used(monkeypatch: pytest.MonkeyPatch) -> None:
     spec = TICKETS.replace("on request Draw:", "on request Draw when last = zero:")
     model = model_of(f"{spec}scenario s:\n    with m, n: Node\n    ...\n    expect false\n")
@@ -219,7 +223,7 @@ def test_the_engine_notes_which_values_are_used(monkeypatch: pytest.MonkeyPatch)
     assert set(asked) == {node.used for node in visit.nodes}
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_what_may_be_due_to_the_end_of_an_instance_is_left_to_the_evaluator() -> None:
     spec = TICKETS.replace("on request Draw:", "on request Draw when last = zero:")
     verdict = result_of(spec, "with m: Node; ...; expect forall a: Number: a <= m.last").verdict
@@ -227,6 +231,7 @@ def test_what_may_be_due_to_the_end_of_an_instance_is_left_to_the_evaluator() ->
     assert "none with 1 Node" in verdict.reason
 
 
+@pytest.mark.ci
 def test_narrow_visits_take_turns_with_the_whole_one(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(scenario_visit, "_ALONE", -1.0)
     monkeypatch.setattr(scenario_visit, "_WIDTHS", (64, 128))

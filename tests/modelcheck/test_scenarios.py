@@ -100,6 +100,7 @@ def test_open_steps_may_be_those_of_some_nodes() -> None:
     assert why_not(given.replace("m in m.done", "n in m.done")) == expected
 
 
+@pytest.mark.ci
 def test_a_name_is_one_value_and_two_names_are_two() -> None:
     same = "m: request Put(v)\nn: request Put(v)\nexpect violation of one_value"
     assert why_not(same)[1] == "this does not hold after the preceding steps"
@@ -154,6 +155,7 @@ def test_numbers_that_are_not_assumed() -> None:
     assert verdict.reason == "the assumption f <= total Node does not hold"
 
 
+@pytest.mark.ci
 def test_out_of_time_is_no_verdict(monkeypatch: pytest.MonkeyPatch) -> None:
     verdict = result_of("...\nexpect m.ballot != m.ballot", seconds=0.0).verdict
     assert isinstance(verdict, Unknown)
@@ -214,6 +216,7 @@ def test_ordered_values_do_not_run_out(steps: str, end: str) -> None:
     assert climbs(steps, end).status == "happens"
 
 
+@pytest.mark.regression
 @pytest.mark.ci
 def test_what_more_values_might_help_is_not_said_to_be_impossible(
     monkeypatch: pytest.MonkeyPatch,
@@ -228,6 +231,8 @@ def test_what_more_values_might_help_is_not_said_to_be_impossible(
     assert verdict.reason.endswith("more values of Height and Step may help")
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_an_open_stretch_may_have_many_steps() -> None:
     walk = "".join(
         f"    state S{n}{' (initial)' if n == 0 else ''}:\n        on timeout go: become S{n + 1}\n"
@@ -323,6 +328,16 @@ scenario falls_through:
 """
 
 
+@pytest.mark.regression(only=["*-False-True-Node: request Go", "guards3--False-True-..."])
+@pytest.mark.slow(
+    but=[
+        "*-False-...",
+        "*-False-Node: request Go",
+        "*-False-True-Node: request Go",
+        "guards2- when not ask ok()-True-True-...",
+        "guards3--False-True-...",
+    ]
+)
 @pytest.mark.parametrize("line", ["Node: request Go", "..."])
 @pytest.mark.parametrize("native", [False, pytest.param(True, marks=pytest.mark.ci)])
 @pytest.mark.parametrize(

@@ -55,6 +55,7 @@ def test_unfinished_probes_are_repeated_for_longer_and_then_searched_in_order() 
     assert [(v.complete, v.states) for v in found.visited[:3]] == [(True, 9), (True, 5), (False, 9)]
 
 
+@pytest.mark.slow
 def test_novelty_search_gets_as_much_work_as_the_probes_and_keeps_nothing_from_being_done() -> None:
     model = compile_file(TERMS).model
     sizes = {"Server": 2, "Command": 2}
@@ -78,6 +79,7 @@ def test_an_interrupt_ends_the_probes() -> None:
     assert (len(schedule.seen), schedule.summary().ending) == (2, "interrupted")
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("ending", ["done", "time"])
 def test_an_only_instance_is_searched_deeply_unless_it_is_soon_finished(ending) -> None:
     model = compile_file(OVERSOLD).model
@@ -100,6 +102,7 @@ def test_no_time_goes_to_instances_in_which_nothing_can_fail() -> None:
     assert min(instance.sizes["Command"] for instance in found.instances) == 2
 
 
+@pytest.mark.slow
 def test_given_sizes_are_explored_and_said_to_be_too_small() -> None:
     found = accordant.explore(TERMS, size="Server=1,Command=1,Term=2,Index=2")
     assert found.status == "unknown"
@@ -137,6 +140,7 @@ def test_a_deep_turn_frees_its_search_without_the_cycle_collector(monkeypatch) -
         gc.enable()
 
 
+@pytest.mark.ci
 def test_assumptions_that_allow_only_small_instances_are_not_vacuous(tmp_path) -> None:
     path = tmp_path / "alone.accord"
     path.write_text(

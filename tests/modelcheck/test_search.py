@@ -36,7 +36,7 @@ def check(model: Model, found: Reachable | NotReached) -> Reachable:
     return found
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "violated", "steps"),
     [
@@ -54,9 +54,8 @@ def test_wrong_twins_are_caught(name: str, violated: str, steps: int) -> None:
     assert found.bound.endswith("no execution has fewer steps")
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["paxos", "two_phase_commit"])
-@pytest.mark.slow_cases("paxos")
 def test_proved_specs_have_no_violation(name: str) -> None:
     found = Search(model_of_file(f"{name}.accord"), SearchOptions(12, layers=7)).find_violation(
         None
@@ -65,7 +64,7 @@ def test_proved_specs_have_no_violation(name: str) -> None:
     assert " layers with " in found.bound
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_the_shortest_execution_is_as_short_as_an_exhaustive_search_finds() -> None:
     text = text_of("two_phase_commit.accord")
     text = text.replace(
@@ -86,7 +85,7 @@ def test_steps_that_share_a_ghost_are_ordered() -> None:
     check(model, Search(model, PATIENT).find_violation("quiet"))
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_failed_assertion_is_the_last_step() -> None:
     model = model_of(ASSERTING)
     (assertion,) = (a for action in model.actions for a in action.assertions)
@@ -98,6 +97,7 @@ def test_a_failed_assertion_is_the_last_step() -> None:
     assert check(model, Search(model, PATIENT).find_violation(None)).name == assertion.name
 
 
+@pytest.mark.ci
 def test_an_initial_violation_is_an_execution_without_steps() -> None:
     text = text_of("two_phase_commit.accord") + (
         "\n\nsafety begun: exists t: Transaction: requested Begin(t)\n"
@@ -107,7 +107,7 @@ def test_an_initial_violation_is_an_execution_without_steps() -> None:
     assert found.trace.steps == ()
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_questions_share_one_unrolling() -> None:
     search = Search(model_of_file("flawed/two_phase_commit_majority.accord"), PATIENT)
     first = check(search.model, search.find_violation("agreement"))
@@ -117,12 +117,14 @@ def test_questions_share_one_unrolling() -> None:
     assert second.name == "unanimity"
 
 
+@pytest.mark.slow
 def test_no_time_is_no_answer() -> None:
     found = Search(model_of_file("paxos.accord"), SearchOptions(seconds=0.0)).find_violation(None)
     assert isinstance(found, NotReached)
     assert found.bound == "nothing was searched within the time limit"
 
 
+@pytest.mark.ci
 def test_every_action_of_the_specs_can_happen() -> None:
     for name in ("paxos.accord", "two_phase_commit.accord"):
         model = model_of_file(name)
@@ -131,6 +133,7 @@ def test_every_action_of_the_specs_can_happen() -> None:
         assert "random executions" in bound
 
 
+@pytest.mark.slow
 def test_scopes_cover_even_numbers_of_voters_and_respect_assumptions() -> None:
     sizes = {scope.size("Acceptor") for _, scope in search_scopes(model_of_file("paxos.accord"))}
     assert sizes >= {1, 2, 3, 4}

@@ -56,12 +56,16 @@ def model(claim: str, case: dict[str, object]) -> Model:
     return model_of(text(claim, case))
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 @pytest.mark.parametrize("case", CASES.values(), ids=CASES.keys())
 def test_a_value_between_the_samples_refutes_liveness(case: dict[str, object]) -> None:
     one = model(DONE, case)
     assert isinstance(eventually.decide(one, one.eventualities[0], 60).verdict, Reachable)
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 @pytest.mark.parametrize("name", ["tested", "stored"])
 def test_it_leads_to_a_stuck_state_and_lets_a_scenario_happen(name: str) -> None:
     one = model(f"{POSSIBLE}\n{SCENARIO}", CASES[name])
@@ -69,6 +73,8 @@ def test_it_leads_to_a_stuck_state_and_lets_a_scenario_happen(name: str) -> None
     assert isinstance(decide(one, one.scenarios[0], 60).verdict, Reachable)
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 @pytest.mark.parametrize("name", ["tested", "stored"])
 def test_it_is_explored(tmp_path: Path, name: str) -> None:
     (path := tmp_path / "spec.accord").write_text(text(SAFE, CASES[name]))
@@ -83,6 +89,8 @@ def test_a_pass_with_all_values_has_no_bound() -> None:
     assert isinstance(decide(one, one.scenarios[0], 60).verdict, Impossible)
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_each_verdict_names_a_setting_with_too_many_values(tmp_path: Path) -> None:
     one = model(f"{DONE}\n{POSSIBLE}\n{SCENARIO}", LARGE)
     for found in (
@@ -122,6 +130,7 @@ scenario twice:
 """
 
 
+@pytest.mark.slow
 def test_other_inputs_do_not_take_the_values_of_a_setting_at_first() -> None:
     one = model_of(SHARED)
     assert 45 not in Scope(()).integers(one)
@@ -163,6 +172,8 @@ eventually wraps: Worker.count = 24 leads to Worker.count = 0
 """
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_the_values_of_a_setting_do_not_hide_a_gap_that_a_counter_crosses() -> None:
     one = model_of(GAP)
     assert isinstance(eventually.decide(one, one.eventualities[0], 60).verdict, Reachable)

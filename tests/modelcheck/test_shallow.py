@@ -103,7 +103,7 @@ def without_c(monkeypatch):
     monkeypatch.setattr(build, "compiler", refuse)
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "claim", "most_steps"),
     [
@@ -141,6 +141,7 @@ def test_a_right_small_spec_costs_little(without_c):
     assert 0 < search.work < 0.15
 
 
+@pytest.mark.slow
 def test_the_search_beside_inference_continues_the_first_look():
     model = model_of(ELECTION)
     search = NoveltySearch(model)
@@ -172,7 +173,7 @@ def test_readings_in_answers_and_arguments_have_zones(name):
     assert instance.zoned
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_zones_find_a_late_call_that_carries_a_reading():
     model = specimen("stamps")
     found = Sweep(model, [smallest(model)]).violation("in_time", 20)

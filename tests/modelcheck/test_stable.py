@@ -384,6 +384,7 @@ CASES = {
 }
 
 
+@pytest.mark.ci(only=["several rates"])
 @pytest.mark.parametrize("case", CASES)
 def test_verdict(case: str) -> None:
     text, expected = CASES[case]
@@ -397,12 +398,13 @@ REMOVAL = (SPECS / "selfremove_broken.accord").read_text("utf-8")
 REMOVAL_FIX = ("leaver or not has_last", "leaver or not last_committed")
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_node_that_is_behind_blocks_the_poll() -> None:
     assert "`PollYes`" in outcome(PREVOTE, Node=2, Term=2)
     assert outcome(edited(PREVOTE, *PREVOTE_FIX), Node=3, Term=2) == "holds"
 
 
+@pytest.mark.ci
 def test_a_message_whose_sender_has_moved_on_is_not_blamed() -> None:
     text = """
 request Switch
@@ -435,7 +437,7 @@ eventually ends when stable: Client.polling leads to Server.done
     assert "Hello" not in outcome(edited(waiting, ("if greeted", "if done")))
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_leaver_that_does_not_campaign_blocks_its_removal() -> None:
     assert "keeps ignoring `timeout election`" in outcome(REMOVAL, Node=2, Term=3)
     fixed = edited(REMOVAL, REMOVAL_FIX)

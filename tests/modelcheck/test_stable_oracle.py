@@ -142,7 +142,7 @@ def closure(first: Iterable[Any], after: Callable[[Any], Iterable[Any]]) -> set[
     return seen
 
 
-@pytest.mark.ci_cases("[0-3]")
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(30))
 def test_the_verdict_is_that_of_a_search_in_discrete_time(seed: int) -> None:
     protocol = Protocol(seed)

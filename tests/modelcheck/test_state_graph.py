@@ -22,6 +22,8 @@ from tests.modelcheck.test_eventual import LEAVES, LEFT, SERVED, lock
 from tests.modelcheck.test_livelock import DUEL, RESENDS
 from tests.modelcheck.test_stable import DUPLICATES
 
+pytestmark = pytest.mark.ci
+
 SHARED_TIMER = (Path(__file__).parent / "liveness" / "shared_timer.accord").read_text("utf-8")
 MODELS = {
     "starves": lambda: lock(SERVED),
@@ -34,7 +36,7 @@ MODELS = {
 }
 
 
-@pytest.mark.ci
+@pytest.mark.slow(only=["leaves", "resends", "without"])
 @pytest.mark.skipif(compiler() is None, reason="there is no C compiler")
 @pytest.mark.parametrize("name", MODELS)
 def test_both_graphs_give_the_same_answers(name, monkeypatch):
@@ -67,13 +69,14 @@ def test_both_graphs_give_the_same_answers(name, monkeypatch):
     assert list(replaced.states) == list(unoptimized.states)
 
 
-@pytest.mark.ci
+@pytest.mark.regression
 def test_a_bug_in_a_large_optional_instance_is_found():
     model = model_of(SHARED_TIMER)
     verdict = eventual.decide(model, model.eventualities[0], 600.0).verdict
     assert verdict.bound.endswith("1 Participant, 2 Transaction")
 
 
+@pytest.mark.regression
 def test_an_instance_over_the_limit_is_searched_in_part_and_reported():
     model = lock(LEAVES)
     (skipped,) = eventual.decide(model, model.eventualities[0], 600.0, states=2_000).verdict.skipped
@@ -91,6 +94,7 @@ eventually will: forall n: Node: not n.done leads to n.done
 """
 
 
+@pytest.mark.regression
 @pytest.mark.parametrize("checker", [eventual, possible])
 def test_wherever_time_runs_out_the_verdict_is_unknown(checker, monkeypatch, tmp_path):
     model = model_of(FLAGS)

@@ -56,6 +56,7 @@ def case(name, seed):
     return pytest.param(name, seed, marks=pytest.mark.ci if is_quick else pytest.mark.slow)
 
 
+@pytest.mark.slow(but=["lost_result-0"])
 @pytest.mark.parametrize(
     ("name", "seed"),
     [case(path.stem, seed) for path in sorted(SPECS.glob("*.accord")) for seed in range(3)],
@@ -118,6 +119,7 @@ def test_a_violation_of_safety_does_not_hide_a_stuck_job():
     assert searched(text, 8) is not None
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("constant", "condition"),
     [("flag: bool", "flag"), ("flag: bool", "not flag"), ("active: set Node", "self in active")],
@@ -174,6 +176,7 @@ def test_the_report_shows_the_row_of_the_stuck_job():
     assert not re.search(r"\d\.\d{3}", result.text)
 
 
+@pytest.mark.ci
 def test_nested_writes_to_a_record_do_not_try_all_integers():
     model = model_of(text_of("stalled_child", *FIXES["stalled_child"]))
     finish = next(a for a in model.actions if a.name == "Redis.finish_of_worker_runs")
@@ -281,6 +284,7 @@ def test_the_bound_of_a_counter_is_not_widened_to_a_duration():
     assert is_confirmed(*ENDLESS["growing_counter"], literals=[1000])
 
 
+@pytest.mark.ci
 def test_a_state_with_very_many_numbers_is_not_given_to_the_solver():
     def code(count):
         names = [f"number{n}" for n in range(count)]

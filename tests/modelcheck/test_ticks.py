@@ -69,6 +69,7 @@ def scenario(model: Model) -> Reachable | Impossible | Unknown:
     return scenarios.decide(model, model.scenarios[0], 120).verdict
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("length", ["9900", "9803"])
 def test_random_executions_find_a_lease_that_drift_outlasts(length: str) -> None:
     model = model_of(LEASE.replace("9900", length))
@@ -76,6 +77,7 @@ def test_random_executions_find_a_lease_that_drift_outlasts(length: str) -> None
     assert "tick" in handlers(model, found)
 
 
+@pytest.mark.ci
 def test_explore_limits_the_ticks_and_says_so(tmp_path: Path) -> None:
     spec = tmp_path / "lease.accord"
     spec.write_text(LEASE)
@@ -85,7 +87,7 @@ def test_explore_limits_the_ticks_and_says_so(tmp_path: Path) -> None:
     assert "readings of up to 1 instant, unrounded clocks" in result.text
 
 
-@pytest.mark.slow
+@pytest.mark.ci
 def test_explore_finds_a_shortest_execution(tmp_path: Path) -> None:
     spec = tmp_path / "lease.accord"
     spec.write_text(LEASE)
@@ -145,6 +147,7 @@ def test_a_scenario_with_timers_alone_is_decided() -> None:
     assert verdict.reason == "the timer is not armed"
 
 
+@pytest.mark.slow
 def test_safety_with_timers_alone_has_a_finite_instance(tmp_path: Path) -> None:
     spec = tmp_path / "alarm.accord"
     spec.write_text(ALARM.replace("FAULTS", "") + "safety asked: Node.rung implies Node.wanted\n")
@@ -177,6 +180,8 @@ def test_a_lasso_has_its_ticks() -> None:
     assert handlers(model, verdict)[verdict.endless.again :] == ["tick", "on_timeout_bell"]
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_liveness_that_depends_on_a_clock_is_unknown() -> None:
     model = alarm("eventually late: Node.wanted leads to Node.now % 2 = 1")
     verdict = eventually.decide(model, model.eventualities[0], 60).verdict
@@ -184,6 +189,8 @@ def test_liveness_that_depends_on_a_clock_is_unknown() -> None:
     assert "it depends on a clock" in verdict.reason
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_a_goal_that_time_can_undo_may_come_too_late() -> None:
     claim = "eventually gets: forall c: Client: Server.holder = some c leads to c.now < c.until\n"
     model = model_of(LEASE.replace("clocks", "network reliable\nclocks") + claim)

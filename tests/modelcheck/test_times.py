@@ -26,6 +26,8 @@ def case(path):
     return pytest.param(path, id=path.stem, marks=[pytest.mark.ci] * (path.stem in UNTIMED))
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 @pytest.mark.parametrize("path", [case(path) for path in sorted(SPECS.glob("*.accord"))])
 def test_verdict(path):
     model = model_of(path.read_text())

@@ -70,6 +70,7 @@ def verified(tmp_path, text, *options):
     return result.code, claim
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("claim", [EVENTUALLY, POSSIBLE], ids=["eventually", "possible"])
 def test_a_timeout_lists_what_held_and_advises_it(tmp_path, monkeypatch, claim):
     late_with(monkeypatch, 3)
@@ -82,6 +83,7 @@ def test_a_timeout_lists_what_held_and_advises_it(tmp_path, monkeypatch, claim):
     assert run(*shlex.split(found["next"])[1:], "--jobs", "1").code == 0
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("claim", ONLY_WITH_TWO.values(), ids=ONLY_WITH_TWO)
 def test_an_instance_in_which_the_claim_cannot_fail_has_not_held(tmp_path, monkeypatch, claim):
     late_with(monkeypatch, 3)
@@ -123,6 +125,8 @@ def test_quick_advises_the_usual_run_and_blames_no_time_limit(tmp_path, monkeypa
     assert "next_caveat" not in found
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_a_first_look_advises_the_usual_run(tmp_path, monkeypatch):
     late_with(monkeypatch, 3)
     wrong = "safety silent: forall n: Node: not n.asked\n"
@@ -131,6 +135,7 @@ def test_a_first_look_advises_the_usual_run(tmp_path, monkeypatch):
     assert found["next"].endswith("echo.accord --only live")
 
 
+@pytest.mark.ci
 def test_a_small_instance_is_not_advised_under_a_failed_proof(tmp_path, monkeypatch):
     late_with(monkeypatch, 3)
     _, found = verified(tmp_path, ECHO + WRONG_PROOF)
@@ -139,6 +144,7 @@ def test_a_small_instance_is_not_advised_under_a_failed_proof(tmp_path, monkeypa
     assert found["next"].endswith("echo.accord --only live --search 60")
 
 
+@pytest.mark.slow
 def test_a_single_node_is_not_advised_but_the_least_budget(tmp_path, monkeypatch):
     with monkeypatch.context() as patch:
         late_with(patch, 2)
@@ -148,6 +154,7 @@ def test_a_single_node_is_not_advised_but_the_least_budget(tmp_path, monkeypatch
     assert run(*shlex.split(found["next"])[1:], "--jobs", "1").code == 0
 
 
+@pytest.mark.slow
 def test_a_check_that_overruns_the_time_limit_lists_what_held(monkeypatch):
     real = Survey.scope
 
@@ -165,6 +172,7 @@ def test_a_check_that_overruns_the_time_limit_lists_what_held(monkeypatch):
     assert verdict.smaller == ("--size", "Node=2")
 
 
+@pytest.mark.slow
 def test_a_first_look_survives_the_time_limit_of_a_later_stage(tmp_path, monkeypatch):
     late_with(monkeypatch, 3)
     slow_while(monkeypatch, "inferring invariants", 1000)
@@ -174,6 +182,7 @@ def test_a_first_look_survives_the_time_limit_of_a_later_stage(tmp_path, monkeyp
     assert [one["sizes"] for one in found["instances"]] == ["1 Node", "2 Node"]
 
 
+@pytest.mark.slow
 def test_liveness_continues_its_first_look_in_time_that_inference_leaves(tmp_path, monkeypatch):
     real, checked = Survey.scope, []
 
@@ -192,6 +201,7 @@ def test_liveness_continues_its_first_look_in_time_that_inference_leaves(tmp_pat
     assert checked == [1, 2, 3, 3]
 
 
+@pytest.mark.ci
 def test_the_advised_instance_names_only_declared_types(tmp_path, monkeypatch):
     late_with(monkeypatch, 3)
     _, found = verified(tmp_path, CALLING)
@@ -199,13 +209,14 @@ def test_the_advised_instance_names_only_declared_types(tmp_path, monkeypatch):
     assert found["next"].endswith("--size Node=2")
 
 
+@pytest.mark.slow
 def test_an_instance_with_too_many_states_does_not_hide_the_smaller_ones(tmp_path):
     code, found = verified(tmp_path, ECHO + EVENTUALLY, "--liveness-states", "8")
     assert (code, found["status"]) == (3, "unknown")
     assert [one["sizes"] for one in found["instances"]] == ["1 Node"]
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_handoff_gets_an_answer_from_the_advised_instance():
     spec = Path(__file__).parent / "liveness/handoff.accord"
     late = run("verify", spec, "--only", "comes_back", "--search", "1", "--jobs", "1")

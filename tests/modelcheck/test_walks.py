@@ -21,7 +21,7 @@ def violation(model: Model, name: str) -> Reachable:
     return found
 
 
-@pytest.mark.ci_cases("paxos_volatile_promise-agreement")
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "property_"),
     [
@@ -41,6 +41,7 @@ def test_no_step_of_a_violation_can_be_left_out(name: str, property_: str) -> No
         assert fewer is None or property_ not in broken_properties(model, fewer.states[-1])
 
 
+@pytest.mark.ci
 def test_the_seed_and_the_work_determine_them(monkeypatch: pytest.MonkeyPatch) -> None:
     def searched(seed: int) -> tuple[int, float]:
         some = NoveltySearch(model_of_file("paxos.accord"), seed=seed)
@@ -59,8 +60,7 @@ def test_an_assertion_fails_in_the_last_step() -> None:
     assert assertion in found.trace.steps[-1].action.assertions
 
 
-@pytest.mark.slow_cases("*")
-@pytest.mark.default_cases("primary_backup", "shard_transfer")
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "name", ["previous/raft_1", "multi_paxos", "primary_backup", "shard_transfer"]
 )
@@ -70,6 +70,7 @@ def test_everything_that_can_happen_happens_to_them(name: str) -> None:
     assert NoveltySearch(model).actions(wanted, work=60) == wanted
 
 
+@pytest.mark.slow
 def test_nothing_breaks_what_is_proved() -> None:
     model = model_of_file("paxos.accord")
     some = NoveltySearch(model)

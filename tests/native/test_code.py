@@ -141,15 +141,14 @@ def states_of_model(model: Model, sizes: Mapping[str, int]) -> int:
         return engine.progress.states
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("spec", "sizes"),
     [
         ("specs/two_phase_commit", {"Participant": 1, "Transaction": 1}),
         ("tests/command/once", {"Store": 2, "Value": 2}),
         ("tests/native/two_phase_tla", {"RM": 2}),
-        pytest.param(
-            "specs/two_phase_commit", {"Participant": 2, "Transaction": 1}, marks=pytest.mark.slow
-        ),
+        ("specs/two_phase_commit", {"Participant": 2, "Transaction": 1}),
     ],
 )
 def test_the_code_has_as_many_states_as_the_model(spec: str, sizes: dict[str, int]) -> None:

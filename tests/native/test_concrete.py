@@ -38,7 +38,7 @@ def compare(path, turns=4):
 
 
 @pytest.mark.ci
-@pytest.mark.slow_cases(*(path.stem for path in SPECS if path.stem not in VARIED))
+@pytest.mark.slow(but=["price_cache", "timed_lease"])
 @pytest.mark.parametrize("path", sorted(SPECS), ids=lambda path: path.stem)
 def test_its_steps_are_those_of_the_evaluator(path):
     compare(path)

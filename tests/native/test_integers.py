@@ -48,6 +48,7 @@ def written(folder: Path, text: str) -> Path:
 
 
 @pytest.mark.ci
+@pytest.mark.slow(only=["*-True"])
 @pytest.mark.parametrize(
     ("name", "sizes", "limited"),
     [
@@ -72,7 +73,7 @@ def test_both_engines_count_the_same_states(
     assert visits[0].progress.states > 50
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_both_engines_take_the_same_steps_in_random_specs() -> None:
     compared = 0
     for seed, text in islice(specs(WITH_INTEGERS), examples(12)):
@@ -131,6 +132,7 @@ def test_a_live_state_has_the_tables_of_a_stepped_one() -> None:
         assert live.structure.functions == state.functions
 
 
+@pytest.mark.ci
 def test_a_limited_instance_is_reported() -> None:
     result = accordant.explore(HERE / "bank.accord", size="Branch=2,int=1")
     (data,) = result.data["instances"]
@@ -141,11 +143,12 @@ def test_a_limited_instance_is_reported() -> None:
         accordant.explore(HERE / "bank.accord", size="int=999999")
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_growing_instances_refute_the_limiter() -> None:
     assert accordant.explore(HERE / "limiter.accord").violated == "within_limit"
 
 
+@pytest.mark.slow
 def test_integer_constants_meet_the_assumptions(tmp_path: Path) -> None:
     text = """role A:
     const weight: int
@@ -167,6 +170,7 @@ safety s: A.fee * {1} >= 0
 """
 
 
+@pytest.mark.slow
 def test_the_range_has_the_values_near_literals(tmp_path: Path) -> None:
     path = written(tmp_path, LARGE.format(50_000, 7))
     assert integer_range(compile_file(path).model, {}, 1) == (-1, 0, 1, 49_999, 50_000, 50_001)
@@ -180,6 +184,7 @@ def test_what_could_overflow_is_left_to_the_evaluator(tmp_path: Path, numbers) -
     assert (result.violated, result.data["engine"]) == ("s", "evaluator")
 
 
+@pytest.mark.ci
 def test_random_executions_stay_in_the_range_and_are_reachable() -> None:
     model = model_of("bank")
     roamer = Roamer(model, start := instance(model, {INT.name: 5}))
@@ -214,7 +219,7 @@ COUNTER = """role A single never crashes:
 AGAIN, ONCE = "else:\n            arm tick", "if count < 2:\n            arm tick"
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.parametrize("compiled", [False, True])
 @pytest.mark.parametrize(
     ("goal", "rest", "leads_to", "reachable"),
@@ -274,6 +279,8 @@ eventually e: forall x: int: x in A.open leads to not x in A.open
         assert type(eventually.decide(model, model.eventualities[0], 60).verdict) is verdict
 
 
+@pytest.mark.ci
+@pytest.mark.slow(but=["5.0-*"])
 @pytest.mark.parametrize(
     ("steps", "balance", "verdict"),
     [

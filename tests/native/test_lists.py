@@ -51,6 +51,7 @@ def parsed(folder: Path, text: str) -> Model:
     ],
 )
 @pytest.mark.ci
+@pytest.mark.slow(but=["mirror-sizes0-True"])
 def test_both_engines_count_the_same_states(name: str, sizes: dict, symmetric: bool) -> None:
     model = model_of(name)
     start = instance(model, sizes)
@@ -63,6 +64,7 @@ def test_both_engines_count_the_same_states(name: str, sizes: dict, symmetric: b
 
 
 @pytest.mark.ci
+@pytest.mark.slow(but=["raft"])
 @pytest.mark.parametrize(
     ("path", "sizes"),
     [
@@ -86,6 +88,8 @@ def test_both_engines_take_the_same_steps(path: Path, sizes: dict) -> None:
                 state = rng.choice([s for _, s in steps if s != state] or [state])
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_a_crash_and_a_clear_reset_the_entries_of_list_keys(tmp_path: Path) -> None:
     text = """request Put
 request Wipe
@@ -104,6 +108,7 @@ role N single:
         assert set(engine.successors(layout.pack(state))) == expected
 
 
+@pytest.mark.ci
 def test_native_random_executions_keep_the_invariants() -> None:
     model = model_of("clocks")
     start = instance(model, {"Node": 2})
@@ -115,6 +120,7 @@ def test_native_random_executions_keep_the_invariants() -> None:
     assert not any(broken_properties(model, state) for state in states)
 
 
+@pytest.mark.ci
 def test_symmetry_with_more_elements_in_a_row_than_the_least_table_has(tmp_path: Path) -> None:
     fields = [f"v{i}" for i in range(8)]
     text = f"""opaque V
@@ -134,6 +140,7 @@ safety s: forall a, b: V: sent Wide(a, b, a, b, a, b, a, b) implies A.done
     assert (visit.progress.all_states, visit.progress.states) == (1 + 9, 1 + 2)
 
 
+@pytest.mark.slow
 def test_a_bug_in_raft_is_found_and_shown(tmp_path: Path) -> None:
     text = (HERE / "raft.accord").read_text("utf-8")
     path = tmp_path / "raft.accord"
@@ -155,7 +162,7 @@ safety short: len(A.values) < 4
 """
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_lengths_are_given_or_grow(tmp_path: Path) -> None:
     path = written(tmp_path, LENGTHS)
     (one,) = accordant.explore(path, size="V=2,list=1,list V=3").instances
@@ -166,6 +173,7 @@ def test_lengths_are_given_or_grow(tmp_path: Path) -> None:
         accordant.explore(path, size="list=101")
 
 
+@pytest.mark.ci
 def test_symmetry_where_a_list_has_more_values_than_a_word_has_bits(tmp_path: Path) -> None:
     path = written(tmp_path, LENGTHS.replace("< 4", "< 5"))
     (one,) = accordant.explore(path, size="V=3,list=4").instances
@@ -207,6 +215,7 @@ possible p: A.queue = []
 
 
 @pytest.mark.ci
+@pytest.mark.slow(but=["true-queue[[]1:]-Unknown-False"])
 @pytest.mark.parametrize("compiled", [False, True])
 @pytest.mark.parametrize(
     ("guard", "rest", "verdict"),
@@ -231,6 +240,8 @@ def test_liveness(
         assert type(possible.decide(model, model.possibilities[0], 60).verdict) is verdict
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("choice", "verdict"),
     [
@@ -271,6 +282,8 @@ safety few: A.count < 9
     assert NoveltySearch(model).violation("few", 30) is not None
 
 
+@pytest.mark.ci
+@pytest.mark.slow(but=["*-5.0", "...-len(f.log) = 3-Reachable-0.0"])
 @pytest.mark.parametrize("alone", [0.0, 5.0])
 @pytest.mark.parametrize(
     ("steps", "expected", "verdict"),
@@ -308,6 +321,8 @@ scenario s:
     assert "the instance lacks the set that this step sends" in verdict.reason
 
 
+@pytest.mark.ci
+@pytest.mark.slow(but=["a + b + c + d != 7"])
 @pytest.mark.parametrize("guard", ["a + b + c + d != 7", "(a + b + c + d) % 2 = 7"])
 def test_the_deadline_holds_within_one_state(tmp_path: Path, guard: str) -> None:
     text = f"""request Go(a: int, b: int, c: int, d: int)

@@ -66,6 +66,7 @@ def test_a_graph_notices_a_step_that_is_wrong_only_in_its_later_states(monkeypat
         eventually.decide(model, model.eventualities[0], 60.0)
 
 
+@pytest.mark.regression
 def test_a_quantifier_may_have_the_name_of_a_parameter():
     model, start = seen()
     *others, check = model.actions

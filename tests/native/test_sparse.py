@@ -18,10 +18,12 @@ from tests.native import test_integers
 from tests.native.instances import model_of, taken
 from tests.native.test_states import ONE, ROWS, sizes_of
 
+pytestmark = pytest.mark.ci
+
 CHOSEN = [row for row in ROWS if row[0] in ("chain_replication", "fast_paxos", "all_constructs")]
 
 
-@pytest.mark.ci
+@pytest.mark.slow(only=["*-2146", "fast_paxos---13424-1505"])
 @pytest.mark.parametrize(("name", "sizes", "states", "distinct"), CHOSEN)
 def test_the_state_counts_are_those_of_dense_states(
     name: str, sizes: str, states: str, distinct: str
@@ -70,6 +72,7 @@ def test_raft_with_six_values_of_each_type() -> None:
         assert engine.progress.memory < 8 << 20 < 2000 * layout.bits // 8 // 100
 
 
+@pytest.mark.slow
 def test_a_counterexample_is_found_among_sparse_states() -> None:
     model = test_integers.model_of("limiter")
     start = instance(model, {"Front": 1, "Call": 2, "limit": 1, "int value": 5000})

@@ -23,6 +23,8 @@ from accordant.native.symmetry import symmetric_sorts
 
 from tests.native.instances import SPECS, model_of, taken
 
+pytestmark = pytest.mark.ci
+
 TABLE = Path(__file__).parent / "states.txt"
 ROWS = [line.split() for line in TABLE.read_text("utf-8").splitlines() if line[:1] not in ("#", "")]
 FEW = 400
@@ -47,10 +49,17 @@ def sizes_of(text: str) -> dict[str, int]:
     return {name: int(size) for name, size in pairs}
 
 
-@pytest.mark.default_cases("False-two_phase_commit", "True-paxos", "True-two_phase_commit")
+@pytest.mark.slow(
+    but=[
+        "*-two_phase_commit",
+        "True-all_constructs",
+        "True-paxos",
+        "True-table_commit",
+        "True-vector_clocks",
+    ]
+)
 @pytest.mark.parametrize("name", [path.stem for path in SPECS])
 @pytest.mark.parametrize("priority", [True, False])
-@pytest.mark.slow_cases("*-raft", "*-sharded_documents", "False-*")
 def test_every_step_of_random_states_is_the_same(name: str, priority: bool) -> None:
     model = model_of(name)
     start = instance(model, sizes_of(SMALLER.get(name, "-")))
@@ -80,11 +89,8 @@ def test_every_step_of_random_states_is_the_same(name: str, priority: bool) -> N
             state = layout.unpack(rng.choice(others)) if others else start
 
 
-@pytest.mark.default_cases("paxos---337")
+@pytest.mark.slow(but=["*-29727"])
 @pytest.mark.parametrize(("name", "sizes", "states"), [row[:3] for row in ROWS])
-@pytest.mark.slow_cases(
-    "multi_paxos---168200", "paxos-Acceptor*", "raft-Server*", "shard_transfer---3415104"
-)
 def test_instances_have_so_many_states(name: str, sizes: str, states: str) -> None:
     model = model_of(name)
     start = instance(model, sizes_of(sizes))
@@ -172,7 +178,6 @@ def test_a_full_disk_ends_a_visit_that_needs_it() -> None:
         assert 0 < engine.progress.states < 1_015_089
 
 
-@pytest.mark.ci
 def test_the_published_number_of_states_of_two_phase_commit() -> None:
     """Of the TLA+ model of Lamport and Gray (Consensus on Transaction Commit), as TLC counts."""
     from accordant.frontend import compile_file

@@ -19,6 +19,7 @@ def test_numbers_and_tables_become_constants():
 
 
 @pytest.mark.ci
+@pytest.mark.slow(but=["raft_election"])
 @pytest.mark.parametrize("name", ["lineage", "raft_election", "shard_transfer"])
 def test_shared_actions_take_only_the_steps_of_each_instance(name, monkeypatch):
     model = compile_spec(f"specs/{name}.accord").model

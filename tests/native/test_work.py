@@ -24,6 +24,7 @@ safety two_colours:
 """
 
 
+@pytest.mark.slow
 def test_a_claim_over_wide_rows_counts_for_each_state():
     model, items, work = model_of(WIDE), 12, 0.02
     instance = searched(model, next(growing_scopes(model, {"Item": items})), None)
@@ -35,7 +36,7 @@ def test_a_claim_over_wide_rows_counts_for_each_state():
     assert rounds < visit.work * 1e9  # no round takes less than a nanosecond
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_short_search_does_not_compile_a_program_for_each_initial_state():
     model = compile_file(ROOT / "benchmarks/rounds/paxos_round.accord").model
     before = meter().done

@@ -89,7 +89,7 @@ def in_whole_milliseconds(model, start, ticks):
                         waiting.append((evaluator.apply(action, state, arguments), left - timed))
 
 
-@pytest.mark.default_cases(RULES[0])
+@pytest.mark.ci
 @pytest.mark.parametrize("rule", RULES)
 def test_zones_reach_what_ticks_of_every_length_reach(rule: str) -> None:
     model = model_of(WATCH.replace("RULE", rule))
@@ -110,6 +110,7 @@ def test_zones_reach_what_ticks_of_every_length_reach(rule: str) -> None:
 
 
 @pytest.mark.ci
+@pytest.mark.slow(but=["1 percent-*"])
 @pytest.mark.parametrize(
     ("drift", "length", "violated"),
     [
@@ -134,7 +135,7 @@ def test_a_lease_is_refuted_from_the_first_millisecond_too_many(
     assert ("at steady rates" in instance["description"]) is (drift != "0")
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_lease_for_the_wrong_duration_fails() -> None:
     size = "Elector=2,Version=3,tick=1,int=1"
     broken = accordant.explore(ROOT / "benchmarks/broken/leasedur_broken.accord", size=size)
@@ -157,6 +158,7 @@ def test_the_same_instance_is_finished_with_the_right_duration() -> None:
     assert "Elector.duration 5000 or 10000" in instance.description
 
 
+@pytest.mark.ci
 def test_instants_are_reused_so_that_an_execution_can_have_more_ticks(tmp_path: Path) -> None:
     text = """protocol Count
 clocks drift 0
@@ -189,6 +191,7 @@ safety s: forall n: Node: CLAIM
 """
 
 
+@pytest.mark.slow
 def test_readings_of_different_clocks_are_far_apart_and_the_report_says_so(tmp_path: Path) -> None:
     text = STAMPS.replace("BODY", "future := at > now")
     assert (
@@ -206,7 +209,7 @@ def test_python_searches_what_zones_cannot_express_and_says_why(tmp_path: Path) 
     assert "up to 1 tick, without other amounts of time" in result.text
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_offsets_that_keep_growing_limit_the_instance(tmp_path: Path) -> None:
     text = STAMPS.replace("BODY", "newest := max(newest, now) + 10").replace(
         "CLAIM", "not n.future"
@@ -214,7 +217,7 @@ def test_offsets_that_keep_growing_limit_the_instance(tmp_path: Path) -> None:
     assert explored(tmp_path, text, "Node=1,tick=1").instances[0].limited
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_violation_without_real_times_is_not_shown_and_not_passed(tmp_path: Path) -> None:
     text = STAMPS.replace("BODY", "future := at < now and now < at + 1")
     result = explored(tmp_path, text.replace("CLAIM", "not n.future"), "Node=1,tick=1")
@@ -234,7 +237,9 @@ safety s: CLAIM
 """
 
 
-@pytest.mark.default_cases("unpacked", "second handler")
+@pytest.mark.regression(but=["old", "second handler"])
+@pytest.mark.ci
+@pytest.mark.slow(only=["old", "second handler"])
 @pytest.mark.parametrize(
     ("handlers", "claim", "violated"),
     [
@@ -270,6 +275,7 @@ def test_equations_priority_and_old(
     assert result.violated == ("s" if violated else None)
 
 
+@pytest.mark.slow
 def test_the_report_says_whether_time_stops(tmp_path: Path) -> None:
     text = DUE.replace("HANDLERS", "on request Check when due = some now: hit := true")
     assert "any number of ticks" in explored(tmp_path, text.replace("CLAIM", "true"), "tick=1").text
@@ -277,6 +283,7 @@ def test_the_report_says_whether_time_stops(tmp_path: Path) -> None:
 
 
 @pytest.mark.ci
+@pytest.mark.slow(only=["50-None"])
 @pytest.mark.parametrize(("within", "violated"), [(50, None), (60, "accurate")])
 def test_zones_keep_the_bounds_on_timers_and_messages(tmp_path: Path, within, violated) -> None:
     text = text_of("heartbeat", "within 50", f"within {within}", invariants=False)
@@ -285,6 +292,7 @@ def test_zones_keep_the_bounds_on_timers_and_messages(tmp_path: Path, within, vi
     assert violated or "any number of ticks" in result.text
 
 
+@pytest.mark.ci
 def test_an_expired_message_frees_its_instant(tmp_path: Path) -> None:
     text = """protocol Pings
 clocks drift 0, messages within 5
@@ -311,7 +319,7 @@ def test_a_handler_that_needs_many_exact_ticks_is_seen_enabled() -> None:
     assert search._taken_in_time([name], Deadline(120)) == {name}
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_time_passes_in_the_deep_search_too() -> None:
     model = model_of(LEASE)
     found = NoveltySearch(model).violation("one_holder", 120)

@@ -196,9 +196,8 @@ def statuses(text, proof, declarations="", solver=None):
     return {verdict.name: verdict.status for verdict in checked.parts["spec"]}
 
 
-@pytest.mark.default_cases(
-    "lists-installed", "sum against a total-installed", "sums-installed", "count of rows-installed"
-)
+@pytest.mark.ci
+@pytest.mark.slow(but=["count of rows-*"])
 @pytest.mark.parametrize("solver", [None, Z3], ids=["installed", "Z3"])
 @pytest.mark.parametrize("name", TRUE)
 def test_a_certificate_from_either_solver_is_confirmed_by_both(name, solver):
@@ -209,6 +208,8 @@ def test_a_certificate_from_either_solver_is_confirmed_by_both(name, solver):
         assert len(again.having("confirmed")) == len(checked.parts["spec"]) > 1
 
 
+@pytest.mark.ci
+@pytest.mark.slow(but=["sizes-< 3-< 4", "sums-added += 1-added += 2"])
 @pytest.mark.parametrize(
     ("name", "old", "new"),
     [
@@ -224,6 +225,7 @@ def test_the_evidence_for_a_right_spec_does_not_confirm_a_wrong_one(name, old, n
     assert {*statuses(TRUE[name].replace(old, new), certificate.proof).values()} != {"confirmed"}
 
 
+@pytest.mark.slow
 def test_evidence_by_columns_has_its_own_version_and_confirms_no_wrong_spec():
     _, certificate, _ = certified(TRUE["wide options"])
     assert certificate.proof.obligations["same in N.on_request_put"].columns
@@ -232,6 +234,7 @@ def test_evidence_by_columns_has_its_own_version_and_confirms_no_wrong_spec():
     assert statuses(wrong, certificate.proof, solver=Z3)["same in N.on_request_put"] == "rejected"
 
 
+@pytest.mark.ci
 def test_corollaries_cannot_be_circular():
     names = "first", "second"
     evidence = {f"{a} as a corollary": Evidence((b,)) for a, b in (names, names[::-1])}
@@ -254,6 +257,8 @@ def test_no_property_is_a_hypothesis_of_the_initial_state():
     )
 
 
+@pytest.mark.ci
+@pytest.mark.slow(but=["0", "term3"])
 @pytest.mark.parametrize(
     "term", [0, "x0", "true) (assert false", ["any", "Int", 0], [], None, 1.5, DEEP]
 )
@@ -289,6 +294,7 @@ def test_declarations_cannot_change_the_spec(declarations):
         statuses(FLAGS.format("a := true"), Proof({}), declarations)
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("omitted", [(), ("Q is available",)])
 def test_an_added_quorum_must_exist(omitted):
     proof = Proof({}, omitted=omitted)
@@ -296,6 +302,8 @@ def test_an_added_quorum_must_exist(omitted):
     assert found["Q is available"] == ("undecided" if omitted else "rejected")
 
 
+@pytest.mark.ci
+@pytest.mark.slow(but=["3 [*] size > 2 [*] total", "size = total"])
 @pytest.mark.parametrize(
     "threshold",
     [
@@ -335,6 +343,7 @@ def test_counting_agrees_with_the_prover(threshold):
     assert found == expected
 
 
+@pytest.mark.slow
 def test_a_refuted_quorum_is_not_given_to_the_checker():
     text = FLAGS.format("pass").replace(
         "request Go\n", "request Go\n    quorum Q of N: size > total\n", 1
@@ -344,6 +353,7 @@ def test_a_refuted_quorum_is_not_given_to_the_checker():
     assert check_certificate(certificate, spec, options()).status == "undecided"
 
 
+@pytest.mark.regression
 @pytest.mark.ci
 def test_an_upgrade_cannot_leave_out_the_linearization_points():
     old = compile_text(marked(REGISTER, "value"))
@@ -361,6 +371,7 @@ def test_an_upgrade_cannot_leave_out_the_linearization_points():
     assert [verdict.name for _, verdict in checked.having("undecided")] == ["atomic"]
 
 
+@pytest.mark.ci
 def test_cvc5_is_ended_at_the_time_limit_and_answers_the_next_script():
     endless = """(set-logic ALL) (declare-fun f (Int) Int)
         (assert (forall ((x Int)) (< (f x) (f (+ x 1))))) (check-sat)"""
@@ -369,11 +380,13 @@ def test_cvc5_is_ended_at_the_time_limit_and_answers_the_next_script():
         assert solver.run("(set-logic ALL) (check-sat)", {}, 600).strip() == "sat"
 
 
+@pytest.mark.ci
 def test_an_error_of_cvc5_is_not_taken_for_a_hard_obligation():
     with closing(Cvc5()) as solver, pytest.raises(RuntimeError, match="cvc5 failed"):
         solver.run("(check-sat)", {"no such option": 1}, 600)
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(sys.platform != "linux", reason="only Linux ends a process with its parent")
 def test_cvc5_ends_with_a_worker_that_is_killed():
     program = """if True:

@@ -77,6 +77,8 @@ def count(random):
     return t.Sum(tuple(own), t.ite(condition, t.ONE, t.ZERO))
 
 
+@pytest.mark.ci
+@pytest.mark.slow(but=["sum"])
 @pytest.mark.parametrize("made", [lambda random: formula(random, [], 5), count], ids=["any", "sum"])
 def test_random_formulas_keep_their_values(made):
     random = Random(1)

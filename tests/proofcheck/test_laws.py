@@ -51,6 +51,7 @@ def assert_valid(law, count=150):
         assert evaluate(law, STATE, values), (law, values)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("of", [INTS, PAIRS, NESTED], ids=lambda of: of.sort.name)
 def test_lists(of):
     for law in laws.of_lists(of):
@@ -63,7 +64,7 @@ def test_maps(of):
         assert_valid(law)
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "body",
     [
@@ -103,6 +104,8 @@ FOLDS = {
 }
 
 
+@pytest.mark.ci
+@pytest.mark.slow(but=["sum"])
 @pytest.mark.parametrize("name", FOLDS)
 def test_folds(name):
     found, rng = fold_laws(FOLDS[name]), Random(0)
@@ -159,6 +162,7 @@ def test_regrouping(outer):
     assert_valid(laws.regrouping(t.Sum((P, F), t.ite(F, get(M, [P], 0, ZERO), ONE)), outer))
 
 
+@pytest.mark.slow
 def test_sums_over_integers():
     one = t.Sum((X,), t.ite(INSIDE, ITEM, ZERO))
     assert_valid(laws.shift(one))
@@ -221,6 +225,7 @@ def test_sorts():
         assert held == [True] * (len(held) - 1) + [False]
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("threshold", ["2 * size > total", "size >= total", "3 * size > total"])
 def test_counted_sets_and_quorums(threshold):
     model = model_of(

@@ -26,6 +26,7 @@ def searched(text, attempt):
 
 
 @pytest.mark.ci
+@pytest.mark.slow(but=["filter and map"])
 @pytest.mark.parametrize("name", SAMPLE)
 def test_a_spec_is_confirmed_and_its_false_twin_is_not(name):
     text, twin = CASES[name].text(), CASES[name].false_twin()

@@ -14,6 +14,8 @@ from accordant.prove.solvers.prover import Prover, Theory
 from benchmarks.prover import main
 from tests.compiling import compile_spec
 
+pytestmark = pytest.mark.ci
+
 SPECS = {
     "first-order": "specs/two_phase_commit.accord",
     "integers": "specs/money_transfer.accord",
@@ -94,7 +96,7 @@ def test_a_state_of_the_hinted_hypotheses_does_not_end_the_attempts(monkeypatch)
     assert found[-len(unhinted) :] == unhinted
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_proof_may_read_a_table_at_the_owner_of_a_ballot(tmp_path):
     (path := tmp_path / "spec.accord").write_text(OWNED_BALLOTS)
     result = accordant.verify(path, jobs=1, cache=False, infer=False, search=1e-9)

@@ -4,6 +4,7 @@ from collections import Counter
 from itertools import product
 from random import Random
 
+import pytest
 from accordant.deadline import Deadline
 from accordant.finite.evaluate import evaluate
 from accordant.finite.structure import Structure
@@ -54,6 +55,7 @@ def holds(term, relations):
     return evaluate(term, Structure({SORT: VALUES}, relations, {}), {})
 
 
+@pytest.mark.slow
 def test_a_true_formula_has_a_breakage_exactly_if_it_is_false_afterwards():
     random = Random(0)
     outcomes = Counter()

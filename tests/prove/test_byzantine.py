@@ -16,6 +16,8 @@ from accordant.verdict import FactProved, FactRefuted, Impossible, Reachable
 
 from tests.deciding import decide_claims
 
+pytestmark = pytest.mark.ci
+
 RUMOURS = """\
 protocol Rumours
 opaque Value
@@ -62,13 +64,14 @@ def model(
     return compile_file(path).model
 
 
+@pytest.mark.slow
 def test_whoever_is_faulty(tmp_path: Path) -> None:
     report = decide_claims(model(tmp_path, "size > f").without_scenarios, VerifyOptions())
     assert report.status == "proved"
     assert report.findings == ()
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_byzantine_node_is_found_without_a_scenario(tmp_path: Path) -> None:
     wrong = model(tmp_path, "size >= f").without_scenarios
     found = Search(wrong, SearchOptions(seconds=600, layers=6)).find_violation("somebody_saw_it")
@@ -82,7 +85,7 @@ def test_a_byzantine_node_is_found_without_a_scenario(tmp_path: Path) -> None:
     assert f"{liar}: forge Claim(" in story
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_search_has_no_more_faulty_nodes_than_allowed(tmp_path: Path) -> None:
     right = model(tmp_path, "size > f").without_scenarios
     search = Search(right, SearchOptions(seconds=600, layers=6))
@@ -135,6 +138,7 @@ safety of_correct: forall a, b, c: N: a is correct and reached(a, b) implies rea
 """
 
 
+@pytest.mark.regression
 @pytest.mark.parametrize("link", ["", " fifo"])
 def test_a_faulty_node_sends_a_broadcast_message_to_one_node(link: str, tmp_path: Path) -> None:
     path = tmp_path / "broadcast.accord"

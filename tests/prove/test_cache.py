@@ -106,6 +106,7 @@ def test_a_directory_that_cannot_be_made(tmp_path: Path) -> None:
     assert cache.find("d", frozenset("a")) is None
 
 
+@pytest.mark.ci
 def test_writers_at_once_leave_whole_entries(cache: Cache, tmp_path: Path) -> None:
     def write(number: int) -> None:
         cache.store("d", {f"h{number % 7}", "shared"})

@@ -142,12 +142,16 @@ def _check(law: Law) -> None:
         assert evaluate(formula, STATE, values), (law, values)
 
 
+@pytest.mark.ci
+@pytest.mark.slow(but=["map Key to int", "set int"])
 @pytest.mark.parametrize("sort", COLLECTIONS, ids=str)
 def test_the_laws_of_a_sort_hold(sort: Sort) -> None:
     for law in laws_of(COLLECTIONS[sort]):
         _check(law)
 
 
+@pytest.mark.ci
+@pytest.mark.slow(but=["join3", "join4"])
 @pytest.mark.parametrize("join", JOINS)
 def test_the_laws_of_a_comprehension_hold(join: Join) -> None:
     for law in join_laws(COLLECTIONS[join.sort], join):
@@ -158,6 +162,7 @@ CHOSEN = ite(at_most(X, Y), plus(A, _one(X)), B)
 WRITTEN = plus(_merged(M, N), entry(M.sort, [Q], [X]))
 
 
+@pytest.mark.ci(only=["term2"])
 @pytest.mark.parametrize(
     "term",
     [
@@ -220,6 +225,8 @@ def test_a_true_claim_is_proved(name: str) -> None:
     assert _proved(TRUE_CLAIMS[name])
 
 
+@pytest.mark.ci
+@pytest.mark.slow(but=["out of range"])
 @pytest.mark.parametrize("name", FALSE_CLAIMS)
 def test_a_false_claim_is_not_proved(name: str) -> None:
     claim = FALSE_CLAIMS[name]

@@ -39,6 +39,8 @@ def _open(model: Model) -> list[Obligation]:
     return [answer.obligation for answer in answers if not isinstance(answer.outcome, Proved)]
 
 
+@pytest.mark.ci
+@pytest.mark.slow(but=["gossip"])
 @pytest.mark.parametrize("name", ["mirror", "gossip", "store"])
 def test_it_is_proved(name: str) -> None:
     assert _open(_model(name)) == []
@@ -50,20 +52,14 @@ def test_log_matching_with_batches_is_proved() -> None:
     assert {result.status for result in report.properties} == {"proved"}
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "old", "new", "broken"),
     [
         ("mirror", "offset = len(log) and", "offset <= len(log) and", "prefix"),
         ("gossip", "max(clock[n], other[n])", "clock[n] + other[n]", "never_ahead"),
         ("store", "total += amount", "total += 1", "total_is_the_sum"),
-        pytest.param(
-            "store",
-            "where amount > 10]",
-            "where amount > 9]",
-            "only_large_ones",
-            marks=pytest.mark.slow,
-        ),
+        ("store", "where amount > 10]", "where amount > 9]", "only_large_ones"),
     ],
 )
 def test_a_twin_has_a_counterexample_to_induction(
@@ -79,6 +75,7 @@ def test_a_twin_has_a_counterexample_to_induction(
     assert not evaluate(formula, found.after, {})
 
 
+@pytest.mark.ci
 def test_the_search_reaches_lists_beyond_the_range_of_an_instance() -> None:
     model = _model(
         "mirror", "safety prefix:", "safety short: len(Primary.log) <= 5\nsafety prefix:"
@@ -112,6 +109,8 @@ def test_the_grounding_agrees_with_the_evaluator(term: Term) -> None:
     assert outcomes == ({True} if term in TRUE_CLAIMS.values() else {True, False})
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_a_cached_proof_does_not_outlive_the_shape_of_an_element(tmp_path: Path) -> None:
     def outcome(fields: str) -> object:
         model = model_of(f"""protocol P

@@ -40,11 +40,13 @@ def open_steps(text):
     return {action.name if action else "initially" for action in actions}
 
 
+@pytest.mark.slow
 def test_a_sum_over_the_lists_in_a_table_is_proved():
     assert open_steps(STOCK) == set()
 
 
 @pytest.mark.ci
+@pytest.mark.slow(but=["overwritten"])
 @pytest.mark.parametrize(
     ("edit", "step"),
     [
@@ -84,6 +86,7 @@ safety paying: forall id in Shop.plans: Shop.plans[id].phase = Active implies Sh
 """
 
 
+@pytest.mark.ci
 def test_a_table_with_many_cases_is_proved():
     assert [table.name for table in Columns(compile_text(PLANS).model).tables] == ["Shop.plans"]
     assert open_steps(PLANS) == set()

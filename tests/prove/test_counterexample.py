@@ -26,7 +26,7 @@ def preserved(model: Model, name: str, action: str) -> Obligation:
     return Obligation("preserved", name, next(a for a in model.actions if a.name == action))
 
 
-@pytest.mark.default_cases("two_phase_commit.accord-roles1")
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "roles"),
     [("paxos.accord", ("Learner",)), ("two_phase_commit.accord", ("Coordinator", "Participant"))],
@@ -41,6 +41,7 @@ def test_proved_specs_have_no_counterexample(name: str, roles: tuple[str, ...]) 
         assert finder.find(Obligation("initial", item.name, None), seconds=60) is None
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("spec", "missing", "name", "action", "elements"),
     [
@@ -85,6 +86,7 @@ def test_an_assertion_fails_in_the_state_before() -> None:
     assert refutes(context, obligation, found)
 
 
+@pytest.mark.slow
 def test_what_refutes_nothing_is_not_a_counterexample() -> None:
     model = model_of_file("paxos.accord")
     context = context_without(model, "one_value_a_ballot")
@@ -114,6 +116,7 @@ safety room: forall n: Node: not (FULL)
 """
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("full", "sizes"),
     [
@@ -171,6 +174,7 @@ safety unpaid: forall a in Desk.bookings: Desk.bookings[a].stage != Paid
 """
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("key", ["Id", "int"])
 def test_a_wide_row_has_its_counterexample_for_little_work(key: str) -> None:
     model = model_of(WIDE.replace("KEY", key))

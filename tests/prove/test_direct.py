@@ -107,9 +107,8 @@ def proves(prover, goal, reach=Reach.WIDE, split=False):
     return prover.prove(Question(None, (), goal), {}, tactic, 60.0) is not None
 
 
-@pytest.mark.ci
-@pytest.mark.parametrize("count", [60, pytest.param(600, marks=pytest.mark.ci)])
-@pytest.mark.slow_cases("600")
+@pytest.mark.slow
+@pytest.mark.parametrize("count", [60, 600])
 def test_no_false_formula_is_proved_and_most_true_ones_are(count):
     rng, proved = random.Random(count), 0
     state, formulas = Structure({INT: (0,), LIST: ((),)}, {}, {}), Formulas(rng)

@@ -170,6 +170,7 @@ def test_flexible_quorums_meet_each_other_but_not_themselves() -> None:
     assert found["monotone", "Second"] == FactProved()
 
 
+@pytest.mark.ci
 def test_quorums_of_different_roles() -> None:
     nodes = quorum("Nodes", MAJORITY)
     clients = quorum("Clients", at_least(SIZE, Quantity("total", "Client")), CLIENT)
@@ -187,6 +188,7 @@ def test_quorums_of_different_roles() -> None:
     assert not_all.quantities == {"Node": 3, "Client": 1}
 
 
+@pytest.mark.ci
 def test_fast_quorums() -> None:
     """Two fast quorums and a classic one have a node in common (Fast Paxos)."""
     fast = quorum("Fast", at_least(times(4, SIZE), times(3, TOTAL)))
@@ -224,6 +226,7 @@ def survives(threshold: Condition, crashes: Linear, assume: Condition) -> object
     return verdicts(found)["fact", "lives"]
 
 
+@pytest.mark.ci
 def test_a_quorum_that_depends_on_others() -> None:
     """A house that is too full, without one guest, is still a full one."""
     full, too_full = quorum("Full", at_least(SIZE, F)), quorum("TooFull", more(SIZE, F))
@@ -274,6 +277,7 @@ def test_a_threshold_that_more_nodes_miss_is_not_monotone() -> None:
     assert verdict.explanation == "with 2 nodes of Node, 1 node is a Q and 2 nodes are not"
 
 
+@pytest.mark.ci
 def test_a_single_role_has_one_node() -> None:
     layout = quorum("Q", at_least(SIZE, TOTAL))
     q, a, b = Var("q", layout.sort), Var("a", NODE), Var("b", NODE)
@@ -320,6 +324,7 @@ def test_impossible_assumptions_prove_nothing(tmp_path: Path) -> None:
     assert list(tmp_path.iterdir()) == []
 
 
+@pytest.mark.ci
 def test_proofs_are_cached_and_refutations_are_not(tmp_path: Path) -> None:
     cache = Cache(tmp_path)
     good, bad = quorum("Good", MAJORITY), quorum("Bad", HALF)
@@ -395,7 +400,7 @@ def holds(formula: Term, nodes: range, scope: Mapping[Var, object], layouts: obj
     return evaluate(formula, structure, dict(scope)) is True
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_agrees_with_trying_small_sizes() -> None:
     rng = random.Random(20)
     refuted = proved = 0

@@ -19,7 +19,7 @@ def test_the_written_invariants_prove_the_fix(path):
     assert report.status == "proved"
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_pruning_the_promise_is_refuted(tmp_path):
     text = (FIXES / "paxos_pruning.accord").read_text("utf-8").partition("\ninvariant ")[0]
     head = "    on Prune(b):\n"

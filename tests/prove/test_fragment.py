@@ -62,6 +62,7 @@ def test_adding_edges() -> None:
     assert not adds_no_cycle([(A, C), (C, B)], [(A, B), (B, A)])
 
 
+@pytest.mark.ci
 def test_paxos_is_not_decidable_and_says_why() -> None:
     model = model_of_file("paxos.accord")
     cycles = alternation_cycles(obligations(model, relationalise(model), facts_of(model)))
@@ -82,6 +83,7 @@ def test_two_phase_commit_is_decidable() -> None:
     assert cycles == ()
 
 
+@pytest.mark.slow
 def test_a_function_in_a_cycle_is_named() -> None:
     text = text_of("paxos.accord") + (
         "\ninvariant everyone_owns: forall p: Proposer: exists b: Ballot: b.owner = p\n"

@@ -67,6 +67,7 @@ def formula(rng: random.Random, bound: Sequence[Var], depth: int) -> Term:
 
 
 @pytest.mark.ci
+@pytest.mark.slow(but=["TightInstantiation"])
 @pytest.mark.parametrize("kind", [Instantiation, BlockingInstantiation, TightInstantiation])
 def test_random_formulas_are_what_the_solver_and_the_evaluator_say(
     kind: type[Instantiation],
@@ -115,6 +116,7 @@ def attempted(path: str) -> tuple[Obligations, list[tuple[Task, Result]]]:
     return work, found
 
 
+@pytest.mark.regression
 @pytest.mark.ci
 def test_paxos_is_proved_and_cores_have_what_goes_without_saying() -> None:
     """The cache takes a core for all that a proof depends on."""
@@ -128,7 +130,7 @@ def test_paxos_is_proved_and_cores_have_what_goes_without_saying() -> None:
             assert digests["Ballot: transitive"] in result.core
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["one_phase_paxos", "paxos_volatile_promise"])
 def test_what_is_wrong_has_a_model(name: str) -> None:
     _, results = attempted(f"specs/flawed/{name}.accord")

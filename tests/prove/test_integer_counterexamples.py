@@ -39,7 +39,8 @@ def integers(step: Step) -> list[object]:
     return [value for variable, value in step.arguments.items() if variable.sort == INT]
 
 
-@pytest.mark.default_cases("bank-nothing_is_made", "crashes-loans_were_lent", "ledger-totals")
+@pytest.mark.ci
+@pytest.mark.slow(but=["crashes-each_row_is_bounded", "slots-counted"])
 @pytest.mark.parametrize("twin", TWINS, ids=str)
 def test_a_wrong_twin_has_a_counterexample_to_induction(twin: Twin) -> None:
     model = twin.model
@@ -51,6 +52,8 @@ def test_a_wrong_twin_has_a_counterexample_to_induction(twin: Twin) -> None:
     assert refutes(context, obligation, found)
 
 
+@pytest.mark.ci
+@pytest.mark.slow(but=["election"])
 @pytest.mark.parametrize("name", PROVED)
 def test_a_correct_spec_has_no_violating_execution(name: str) -> None:
     bounded = search(model_of(text_of(name)), 3)
@@ -58,7 +61,7 @@ def test_a_correct_spec_has_no_violating_execution(name: str) -> None:
     assert bounded.is_complete(None)
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_bug_that_needs_a_large_amount_is_found_with_the_least_one() -> None:
     model = LARGE_AMOUNT.model
     report = decide_claims(model, VerifyOptions(timeout=120, only=("conserved",)))
@@ -75,6 +78,7 @@ def test_a_bug_that_needs_a_large_amount_is_found_with_the_least_one() -> None:
     assert integers(refuted.counterexample.step) == [50_777]
 
 
+@pytest.mark.slow
 def test_the_limiter_loses_an_update() -> None:
     (result,) = verified(text_of("limiter")).properties
     assert result.status == "refuted"
@@ -115,6 +119,7 @@ invariant above: forall n: Node: n.level > 0 - 5
 """
 
 
+@pytest.mark.slow
 def test_vacuity_checks_see_large_values_and_dead_handlers() -> None:
     def findings(guard: str) -> set[tuple[str, str]]:
         return {(f.kind, f.name) for f in verified(GATE.replace("GUARD", guard)).findings}
@@ -156,6 +161,7 @@ def test_constants_of_an_instance_are_all_those_in_its_range() -> None:
     assert pairs == [(a, b) for a in range(3) for b in range(3) if a != b]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "claim", ["size({a: A where true}) = size({b: B where true})", "size({a: A where true}) < 5"]
 )

@@ -144,15 +144,15 @@ def check(seed: int) -> tuple[int, int]:
     return obligations, len(model.properties)
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.parametrize("first", range(0, examples(6), 3))
-@pytest.mark.slow_cases("0")
 def test_what_is_proved_is_not_violated(first: int) -> None:
     obligations, properties = map(sum, zip(*map(check, range(first, first + 3)), strict=True))
     assert obligations > 10
     assert properties
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(examples(4)))
 def test_bounded_model_checking_finds_what_random_executions_find(seed: int) -> None:
     rng = Random(seed)

@@ -17,6 +17,8 @@ from tests.deciding import decide_claims
 from tests.prove.both import solve_both
 from tests.prove.integer_specs import PROVED, TWINS, Twin, text_of
 
+pytestmark = pytest.mark.ci
+
 
 def unproved(model: Model, only: str | None = None, cache: Cache | None = None) -> set[str]:
     work = work_of(model, ())
@@ -26,14 +28,13 @@ def unproved(model: Model, only: str | None = None, cache: Cache | None = None) 
     return {a.obligation.name for a in answers if not isinstance(a.outcome, Proved)}
 
 
-@pytest.mark.slow_cases("*")
-@pytest.mark.default_cases("bank", "crashes", "slots")
+@pytest.mark.slow
 @pytest.mark.parametrize("name", PROVED)
 def test_a_correct_spec_is_proved(name: str) -> None:
     assert not unproved(model_of(text_of(name)))
 
 
-@pytest.mark.default_cases("slots-bounded", "slots-counted", "slots-loaded")
+@pytest.mark.slow(but=["slots-bounded"])
 @pytest.mark.parametrize("twin", TWINS, ids=str)
 def test_a_wrong_twin_is_not_proved(twin: Twin) -> None:
     assert unproved(twin.model, twin.broken) == {twin.broken}
@@ -55,6 +56,7 @@ def test_a_condition_on_the_variable_of_a_sum_is_not_one_constant() -> None:
     assert unproved(model_of(text)) == {"all_or_none"}
 
 
+@pytest.mark.slow
 def test_many_conditional_integers_in_one_comparison() -> None:
     names = [f"x{i}" for i in range(24)]
     text = "\n".join(
@@ -69,7 +71,7 @@ def test_many_conditional_integers_in_one_comparison() -> None:
     assert not unproved(model_of(text))
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_the_cache_tells_literals_and_summands_apart(tmp_path: Path) -> None:
     cache, model = Cache(tmp_path), model_of(text_of("crashes"))
     assert not unproved(model, cache=cache)
@@ -84,6 +86,7 @@ def test_the_cache_tells_literals_and_summands_apart(tmp_path: Path) -> None:
         assert unproved(edited, broken, cache) == {broken}
 
 
+@pytest.mark.slow
 def test_a_proof_depends_on_the_invariants_that_bound_its_summands() -> None:
     answers = solve_both(work_of(model_of(text_of("crashes")), ()), effort="normal")
     used = {name for a in answers if a.obligation.name == "held_was_taken" for name in a.core}
@@ -113,6 +116,7 @@ def test_corollaries_of_invariants_about_sums_are_proved() -> None:
     assert set(statuses(text_of("counter")).values()) == {"proved"}
 
 
+@pytest.mark.slow
 def test_two_false_properties_are_not_derived_from_each_other() -> None:
     text = """
     protocol Circle

@@ -95,12 +95,14 @@ def test_it_does_not_prove_that_a_step_keeps_a_false_claim(claim):
     assert any(work.light.prove(g, usable, Deadline(None)).status != "unsat" for g in steps)
 
 
+@pytest.mark.ci
 def test_only_a_single_role_has_one_node():
     claim = "safety c: forall s, t: Shop: s.taken = t.taken"
     assert lightly(shop(claim, single=" single")) <= {"unsat"}
     assert "sat" in lightly(shop(claim))
 
 
+@pytest.mark.slow
 def test_a_state_means_nothing_where_a_sum_is_uninterpreted():
     total = "sum(s.orders[i].amount for i in s.orders if s.orders[i].stage = Paid)"
     text = shop(f"safety c: forall s: Shop: s.taken = {total}")
@@ -118,6 +120,7 @@ def by(text, cache):
     return {one.obligation.key: getattr(one.outcome, "by", "open") for one in answers}
 
 
+@pytest.mark.ci
 def test_an_edit_repeats_only_the_obligations_that_it_affects(tmp_path):
     cache = Cache(tmp_path)
     assert set(by(shop(POSITIVE), cache).values()) <= {"solver", "cache"}
@@ -128,6 +131,7 @@ def test_an_edit_repeats_only_the_obligations_that_it_affects(tmp_path):
     assert {key[2] for key, how in edited.items() if how == "solver"} == {"Shop.on_request_place"}
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("claim", "before", "after"),
     [
@@ -141,12 +145,14 @@ def test_a_proof_is_not_reused_for_other_sorts(tmp_path, claim, before, after):
     assert "open" in by(shop(f"safety c: {claim}", **after), cache).values()
 
 
+@pytest.mark.ci
 def test_a_proof_is_not_reused_without_its_hypotheses(tmp_path):
     cache, claim = Cache(tmp_path), "safety c: forall s: Shop: s.taken >= 0"
     assert "open" not in by(shop(f"{POSITIVE}\n{claim}"), cache).values()
     assert "open" in by(shop(claim), cache).values()
 
 
+@pytest.mark.ci
 def test_no_obligation_is_proved_twice_in_a_run(monkeypatch):
     proved, check = [], light_solver.LightSolver.check
 

@@ -39,6 +39,7 @@ def closed_formula(rng: random.Random, depth: int) -> Term:
     return forall(scope, body) if rng.random() < 0.6 else exists(scope, body)
 
 
+@pytest.mark.slow
 def test_weakest_preconditions() -> None:
     rng = random.Random(11)
     checked = 0
@@ -123,6 +124,7 @@ def work_of(model: Model) -> Obligations:
     return obligations(model, relationalise(model), facts_of(model))
 
 
+@pytest.mark.slow
 def test_untouched_obligations_are_not_tasks() -> None:
     work = work_of(model_of_file("paxos.accord"))
     count = len(work.model.properties) * (len(work.model.actions) + 1)
@@ -152,6 +154,7 @@ def digests(model: Model) -> list[str]:
     return [h.digest for h in (*work.axioms, *work.properties)] + [t.digest for t in work.tasks]
 
 
+@pytest.mark.slow
 def test_digests_do_not_depend_on_names_of_variables_or_places() -> None:
     text = text_of("paxos.accord")
     expected = digests(model_of(text))
@@ -175,6 +178,7 @@ def test_digests_depend_on_meaning() -> None:
     assert digest(formulas, MEMBERS) == digest(formulas[::-1], MEMBERS)
 
 
+@pytest.mark.ci
 def test_spans_do_not_matter() -> None:
     model = model_of_file("paxos.accord")
     span = Span(Source("elsewhere.accord", ""), 1, 1, 1, 2)

@@ -13,6 +13,8 @@ from benchmarks.operations import variables
 from tests.command.running import run as command
 from tests.compiling import model_of
 
+pytestmark = pytest.mark.ci
+
 
 def each(text):
     return "".join(text.replace("#", str(number)) for number in range(24))
@@ -61,11 +63,13 @@ def test_an_obligation_gets_only_its_own_hypotheses_and_symbols(monkeypatch):
     assert given[0][1] < 10
 
 
+@pytest.mark.slow
 def test_a_false_obligation_is_not_proved_from_its_part():
     theory, tasks = prepared(variables(70).replace("        seen5 += key\n", ""))
     assert status(theory, tasks["stored5", "Node.on_request_r5"]) == "sat"
 
 
+@pytest.mark.slow
 def test_a_proof_that_needs_another_part_is_found_in_the_whole_theory():
     text = variables(70).replace("        seen5 += key\n", "")
     text += "invariant absurd: exists k: Key, n: Node: k in n.seen6 and k not in n.seen6\n"
@@ -75,7 +79,7 @@ def test_a_proof_that_needs_another_part_is_found_in_the_whole_theory():
     assert status(theory, task) == "unsat"
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_the_sums_of_other_operations_do_not_cost_a_proof(tmp_path):
     (path := tmp_path / "quotas.accord").write_text(MANY_SUMS)
     assert accordant.verify(path, quick=True, jobs=1, cache=False).status == "proved"
@@ -103,7 +107,6 @@ def test_a_proof_that_needs_its_guard_is_not_shared():
     assert found == ["unsat"] * 8 + ["sat"]
 
 
-@pytest.mark.ci
 def test_the_proof_checker_confirms_repeated_goals_that_need_their_guards(tmp_path):
     spec = tmp_path / "guarded.accord"
     spec.write_text(guarded(14))

@@ -74,6 +74,7 @@ def checking():
     return Options(time.monotonic() + 600)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("type_", ["Command", "Pair", "Batch", "list int", "int", "(Slot, int)"])
 def test_a_payload_has_one_column_and_no_theory(type_):
     one, report = proof_of(relay(type_))
@@ -109,6 +110,7 @@ APPLIED = relay(
 )
 
 
+@pytest.mark.slow
 def test_code_may_build_a_payload_and_take_it_apart():
     one, report = proof_of(APPLIED)
     assert (report.status, report.abstracted) == ("proved", True)
@@ -151,6 +153,8 @@ WRONG = {
 }
 
 
+@pytest.mark.ci
+@pytest.mark.slow(but=["a case is missed", "two values differ"])
 @pytest.mark.parametrize("name", WRONG)
 def test_a_bug_that_depends_on_the_payload_is_refuted_with_its_values(name):
     one = compile_text(WRONG[name])
@@ -161,6 +165,7 @@ def test_a_bug_that_depends_on_the_payload_is_refuted_with_its_values(name):
     assert set() < sorts <= {declared.sort for declared in one.model.sorts}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "text",
     [
@@ -178,6 +183,7 @@ def test_a_proof_that_needs_the_payload_falls_back_and_cannot_be_certified_witho
     assert check_certificate(claimed, one, checking()).status != "confirmed"
 
 
+@pytest.mark.ci
 def test_a_certificate_cannot_make_up_a_payload():
     one = compile_text(relay("Key"))
     report = decide_claims(one.model, VerifyOptions(search=False, vacuity=False))
@@ -197,12 +203,15 @@ def test_a_default_is_its_literal():
     assert proof_of(text)[1].abstracted
 
 
+@pytest.mark.slow
 def test_a_proof_from_the_abstraction_depends_on_what_it_used():
     text = relay("Bit").replace("broadcast Carry(v)", "broadcast Carry(Low)")
     _, report = proof_of(text)
     assert [result.status for result in report.properties] == ["unknown", "unknown"]
 
 
+@pytest.mark.regression(only=["never sent"])
+@pytest.mark.slow(but=["never sent"])
 @pytest.mark.ci
 @pytest.mark.parametrize(
     ("added", "status"),
@@ -229,6 +238,7 @@ def test_vacuity_is_decided_with_the_real_payload(added, status):
     assert (report.status, report.abstracted) == (status, True)
 
 
+@pytest.mark.slow
 def test_a_handler_that_only_the_abstraction_runs_is_a_note():
     # No invariant says that `odd` stays false, so there is no proof that the handler is dead.
     text = relay("Bit", "odd: bool", "odd := v != Low and v != High")
@@ -265,6 +275,7 @@ eventually arrives:
 
 
 @pytest.mark.ci
+@pytest.mark.slow(but=["Low in N.got-None"])
 @pytest.mark.parametrize(
     ("goal", "parts"),
     [
@@ -283,6 +294,7 @@ def test_a_liveness_proof_falls_back_too(goal, parts):
 
 
 @pytest.mark.ci
+@pytest.mark.slow(but=["unsafe"])
 @pytest.mark.parametrize(
     ("old", "new", "parts"),
     [
@@ -338,6 +350,7 @@ def test_the_evaluator_reads_a_payload_after_conditional_assignments_without_enu
     assert not re.search(r"for v\d+ in (c\d+|sorted)", source)
 
 
+@pytest.mark.slow
 def test_dead_handlers_are_sought_with_the_real_payload_by_z3_alone(monkeypatch):
     attempts, run = [], Engines.run
 
@@ -355,12 +368,14 @@ def test_dead_handlers_are_sought_with_the_real_payload_by_z3_alone(monkeypatch)
     assert not any(attempt.is_model_based for attempt in attempts)
 
 
+@pytest.mark.slow
 def test_a_dead_handler_is_an_error_when_one_property_is_selected():
     added = "    on request Both(v) when v = Low and v = High: pass\nrequest Both(v: Bit)\nsafety"
     _, report = verified(relay("Bit").replace("safety", added), only=("carried",))
     assert (report.status, report.abstracted) == ("unreachable handler", True)
 
 
+@pytest.mark.ci
 def test_a_random_execution_shows_that_a_liveness_claim_is_not_vacuous(monkeypatch):
     monkeypatch.setattr(Search, "find_violation", None)
     _, report = verified(LIVE.format("v in N.got"), vacuity=False)

@@ -2,6 +2,7 @@
 
 import random
 
+import pytest
 from accordant.finite.evaluate import assignments, evaluate
 from accordant.model.sorts import EnumSort
 from accordant.model.system import Action, Crashed, Update
@@ -58,6 +59,7 @@ def below(left: Term, right: Term) -> Term:
     return Apply(LESS, (left, right))
 
 
+@pytest.mark.slow
 def test_formulas_agree_on_graphs() -> None:
     rng = random.Random(1)
     for _ in range(300):
@@ -72,6 +74,7 @@ def test_formulas_agree_on_graphs() -> None:
         assert found == expected
 
 
+@pytest.mark.ci
 def test_actions_agree_on_graphs() -> None:
     rng = random.Random(2)
     steps = 0
@@ -98,6 +101,7 @@ def test_actions_agree_on_graphs() -> None:
     assert steps > 20
 
 
+@pytest.mark.slow
 def test_encoded_guard_allows_no_more() -> None:
     rng = random.Random(3)
     for _ in range(30):

@@ -8,6 +8,7 @@ from tests.deciding import decide_claims
 from tests.runtime.building import model_of
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["seats", "seats_in_one_step"])
 def test_it_is_proved(name: str) -> None:
     report = decide_claims(

@@ -9,6 +9,8 @@ from accordant.verdict import Reachable
 from tests.compiling import model_of
 from tests.deciding import decide_claims
 
+pytestmark = pytest.mark.ci
+
 
 def with_fields(number: int, kept: str) -> str:
     """Return a spec whose messages have that many fields, all of any value."""
@@ -35,7 +37,7 @@ scenario it_is_told:
 """
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_messages_may_have_many_fields() -> None:
     number = 24
     model = model_of(with_fields(number, f"known += f{number - 1}"))
@@ -66,6 +68,9 @@ safety true_: forall n: Node: n = n
 """
 
 
+@pytest.mark.slow(
+    only=["kind in seen-last := K{i}-Node.last", "not K{i} in seen-seen += K{i}-Node.seen"]
+)
 @pytest.mark.parametrize(
     ("condition", "effect", "name"),
     [
@@ -81,7 +86,7 @@ def test_a_row_of_branches_is_as_large_as_it_looks(condition: str, effect: str, 
     assert not is_larger(update.value, 40 * 20, 100)
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("condition", "effect"),
     [
@@ -98,6 +103,7 @@ def test_a_step_that_writes_a_collection_too_often_is_refused(condition: str, ef
     assert diagnostic.span.text.startswith("on request Go(kind)")
 
 
+@pytest.mark.slow
 def test_a_handler_of_a_thousand_statements_is_refused() -> None:
     text = with_branches(1, "kind = K0", "seen += K0")
     with pytest.raises(SpecError) as caught:

@@ -65,8 +65,7 @@ def only(work: Obligations, action: str, name: str) -> Obligations:
     return dataclasses.replace(work, goals=tuple(goals))
 
 
-@pytest.mark.slow_cases("*")
-@pytest.mark.default_cases("two_phase_commit.accord-0")
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", [0, 1])
 @pytest.mark.parametrize("name", SPECS)
 def test_specs_are_proved(name: str, seed: int) -> None:
@@ -76,24 +75,27 @@ def test_specs_are_proved(name: str, seed: int) -> None:
     assert {answer.outcome for answer in answers} == {Proved("solver")}
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_answers_are_the_same_in_processes() -> None:
     work = work_of_file("two_phase_commit.accord")
     alone, together = solve(work), solve(work, resources=Resources(jobs=2))
     assert [(a.goal, a.outcome) for a in alone] == [(a.goal, a.outcome) for a in together]
 
 
+@pytest.mark.slow
 def test_the_core_names_what_a_proof_depends_on() -> None:
     (answer,) = solve(only(work_of_file("paxos.accord"), "Learner.on_accepted", "agreement"))
     assert {"decisions_have_a_majority", "older_ballots_are_closed"} <= set(answer.core)
 
 
+@pytest.mark.slow
 def test_what_depends_on_a_missing_invariant_is_not_proved() -> None:
     work = without(work_of_file("paxos.accord"), "older_ballots_are_closed")
     failed = not_proved(solve(only(work, "Learner.on_accepted", "agreement")))
     assert failed == {("Learner.on_accepted", "agreement")}
 
 
+@pytest.mark.slow
 def test_without_the_fact_promises_of_a_majority_prove_nothing() -> None:
     model = model_of_file("paxos.accord")
     work = obligations(model, relationalise(model), ())
@@ -101,7 +103,7 @@ def test_without_the_fact_promises_of_a_majority_prove_nothing() -> None:
     assert not_proved(solve(only(work, *step))) == {step}
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_state_found_is_a_failure_not_a_proof() -> None:
     text = text_of("two_phase_commit.accord").replace(
         "when status[transaction] = Working:", "when true:"
@@ -147,6 +149,7 @@ def test_out_of_time(jobs: int) -> None:
     assert {answer.outcome for answer in answers} == {Unknown("out of time", cause=Cause.TIME)}
 
 
+@pytest.mark.slow
 def test_a_second_run_is_answered_from_the_cache(tmp_path: Path) -> None:
     work = work_of_file("two_phase_commit.accord")
     first = solve(work, resources=Resources(cache=Cache(tmp_path)))
@@ -157,7 +160,7 @@ def test_a_second_run_is_answered_from_the_cache(tmp_path: Path) -> None:
     assert seen == second
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_changed_invariant_proves_only_what_it_touches(tmp_path: Path) -> None:
     text = text_of("paxos.accord")
     solve(work_of(model_of(text)), resources=Resources(cache=Cache(tmp_path)))
@@ -173,7 +176,7 @@ def test_a_changed_invariant_proves_only_what_it_touches(tmp_path: Path) -> None
         assert solved <= {"proposals_are_requested", "accepts_are_requested"}
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_removed_invariant_takes_its_proofs_with_it(tmp_path: Path) -> None:
     work = only(work_of_file("paxos.accord"), "Learner.on_accepted", "agreement")
     assert not_proved(solve(work, resources=Resources(cache=Cache(tmp_path)))) == set()
@@ -183,6 +186,7 @@ def test_a_removed_invariant_takes_its_proofs_with_it(tmp_path: Path) -> None:
     }
 
 
+@pytest.mark.slow
 def test_failures_are_not_stored(tmp_path: Path) -> None:
     work = without(work_of_file("paxos.accord"), "older_ballots_are_closed")
     solve(
@@ -191,6 +195,7 @@ def test_failures_are_not_stored(tmp_path: Path) -> None:
     assert list(tmp_path.iterdir()) == []
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(not Path("/proc/self/task").exists(), reason="needs /proc")
 def test_an_interrupt_leaves_no_process() -> None:
     before = children()
@@ -203,6 +208,7 @@ def test_an_interrupt_leaves_no_process() -> None:
     assert children() == before
 
 
+@pytest.mark.ci
 def test_a_worker_that_dies_proves_nothing(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(sys, "executable", "/bin/false")
     answers = solve(work_of_file("two_phase_commit.accord"), resources=Resources(jobs=2))

@@ -56,6 +56,7 @@ def test_a_proof_in_parts_depends_on_all_that_any_part_needs():
     assert answer.core == ("lit", "unused")
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("edit", "path", "conjunct"),
     [

@@ -114,6 +114,8 @@ class Extension:
         return False
 
 
+@pytest.mark.ci
+@pytest.mark.slow(but=["2", "4"])
 @pytest.mark.parametrize("seed", range(examples(12)))
 def test_the_lemmas_hold_for_some_values_of_their_constants(seed: int) -> None:
     rng, node = Random(seed), Var("n", NODE)
@@ -139,6 +141,7 @@ def test_a_false_lemma_would_be_noticed() -> None:
         Extension(Random(0)).satisfy([AtMost(Sum((node,), ONE), ZERO)])
 
 
+@pytest.mark.slow
 def test_sums_with_the_same_function_and_arguments_are_equal() -> None:
     rng = Random(0)
     extension = Extension(rng)

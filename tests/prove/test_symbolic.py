@@ -32,6 +32,7 @@ def _initial() -> tuple[Update, ...]:
 MODEL = replace(integer_vocabulary.MODEL, initial=(*graphs.MODEL.initial, *_initial()))
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("seed", range(examples(10)))
 def test_a_solution_of_a_formula_or_its_negation_is_one_for_the_evaluator(seed: int) -> None:
     rng, deadline = Random(seed), Deadline(120)

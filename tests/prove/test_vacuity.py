@@ -26,7 +26,7 @@ def vacuous() -> str:
     )
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_an_action_that_never_happens_is_a_note() -> None:
     model = model_of(vacuous())
     search = Search(model, SearchOptions(seconds=60, layers=6))
@@ -37,6 +37,7 @@ def test_an_action_that_never_happens_is_a_note() -> None:
     assert finding.span is not None
 
 
+@pytest.mark.slow
 def test_with_a_proof_it_is_an_error() -> None:
     model = model_of(vacuous())
     search = Search(model, SearchOptions(seconds=60, layers=4))
@@ -61,6 +62,7 @@ def test_inconsistent_axioms() -> None:
     assert kinds[0] == "no_initial_state"
 
 
+@pytest.mark.ci
 def test_thresholds_that_no_small_number_meets() -> None:
     text = text_of("paxos.accord").replace("2 * size > total", "size >= 9")
     model = model_of(text)

@@ -50,6 +50,7 @@ role Shop
     return [result for result in prove_facts(built(text).model) if result.kind == "fact"]
 
 
+@pytest.mark.slow
 def test_facts_that_follow_from_thresholds_alone() -> None:
     found = facts(
         "forall p: TooMany: exists o: Order: o in p",
@@ -61,6 +62,7 @@ def test_facts_that_follow_from_thresholds_alone() -> None:
     assert [result.verdict for result in found] == [FactProved()] * 4
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("formula", "explanation"),
     [
@@ -80,6 +82,7 @@ def test_facts_that_depend_on_how_many_there_are(formula: str, explanation: str)
     assert explanation in result.verdict.explanation
 
 
+@pytest.mark.ci
 def test_what_holds_of_any_number_need_not_hold_without_end() -> None:
     """All of any number of orders are a set; where there is no end of them no set has them all."""
     (result,) = facts("exists p: Some: forall o: Order: o in p")
@@ -88,6 +91,7 @@ def test_what_holds_of_any_number_need_not_hold_without_end() -> None:
     )
 
 
+@pytest.mark.ci
 def test_what_is_claimed_of_each_quorum() -> None:
     text = """protocol Sizes
 opaque Order
@@ -120,16 +124,19 @@ safety one_will_do: exists q: Enough: exists c in q: {c} includes Enough
     assert finder.find(Obligation("initial", "one_will_do", None)) is None
 
 
+@pytest.mark.ci
 def test_no_more_is_sold_than_there_is() -> None:
     assert decide_claims(built(STOCK).model, VerifyOptions(timeout=60.0)).status == "proved"
 
 
+@pytest.mark.ci
 def test_a_proof_does_not_take_it_that_there_are_enough() -> None:
     text = STOCK + "safety some_left:\n    exists many: TooMany: forall o: Order: o = o\n"
     report = decide_claims(built(text).model, VerifyOptions(timeout=60.0, search_seconds=60.0))
     assert [p.status for p in report.properties] == ["proved", "refuted"]
 
 
+@pytest.mark.ci
 def test_a_run_is_held_to_it_whatever_has_been_sold() -> None:
     for sold, broken in (("sold + order", False), ("sold", True)):
         spec = built(STOCK.replace("sold + order", sold))
@@ -175,7 +182,7 @@ def states(model: Model) -> list[Structure]:
     ]
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_counting_finds_what_trying_every_set_finds() -> None:
     text = "protocol Sets\nopaque Item\n"
     text += "quorum Two of Item: size >= 2\nquorum Three of Item: size >= 3\n"

@@ -45,6 +45,7 @@ def statuses(report: Report) -> dict[str, str]:
     return {result.property.name: result.status for result in report.properties}
 
 
+@pytest.mark.ci
 def test_every_property_has_one_verdict_and_a_proof_depends_only_on_proofs() -> None:
     report = report_on(
         HEAD
@@ -79,6 +80,7 @@ invariant nothing: forall n: Node, v: Value: v not in n.kept
     assert statuses(report)["consequence"] == "refuted"
 
 
+@pytest.mark.ci
 def test_what_has_no_need_of_an_invariant_that_fails_is_proved() -> None:
     """The solver may use what is false for a proof that can do without it."""
     report = report_on(
@@ -141,7 +143,7 @@ def _with_cores_of_everything(monkeypatch: pytest.MonkeyPatch, text: str) -> Rep
     return report_on(text)
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_an_assertion_is_a_lemma_for_what_its_handler_keeps_if_it_is_proved() -> None:
     """`ordered` is kept only by what the assertion says, which holds or not by the guard."""
     text = """
@@ -172,6 +174,7 @@ safety ordered: forall n: Node: n.low <= n.high
     assert (ordered.status, type(step)) == ("unknown", Refuted)  # true, but not inductive
 
 
+@pytest.mark.ci
 def test_a_failure_that_needs_more_than_three_elements_is_still_shown() -> None:
     report = report_on(
         HEAD
@@ -192,6 +195,7 @@ invariant few:
     assert max(len(carrier) for carrier in before.carriers.values()) == 4
 
 
+@pytest.mark.slow
 def test_an_invariant_that_is_true_but_not_inductive_is_told_apart_from_a_false_one() -> None:
     """A state that cannot be reached: the induction needs another invariant."""
     report = report_on(
@@ -216,6 +220,7 @@ safety never: forall n: Node: not n.third
     assert report.status == "not inductive"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seconds", [0.01, 0.3])
 def test_running_out_of_time_is_never_a_proof(seconds: float) -> None:
     text = (Path(__file__).parents[2] / "specs" / "paxos.accord").read_text()
@@ -233,6 +238,7 @@ def test_only_selects_and_says_so(tmp_path: Path) -> None:
     assert (report.status, report.given) == ("kept", ("s",))
 
 
+@pytest.mark.slow
 def test_an_action_that_can_never_happen_is_an_error() -> None:
     report = report_on(
         HEAD
@@ -247,6 +253,7 @@ invariant always_on: forall n: Node: n is On
     assert report.status == "unreachable handler"
 
 
+@pytest.mark.slow
 def test_an_assumption_that_never_holds_is_not_called_a_guard() -> None:
     report = report_on(HEAD + "    timer never\n    on timeout never:\n        assume false\n")
     (finding,) = [f for f in report.findings if f.severity == "error"]
@@ -282,6 +289,8 @@ safety halves_meet: forall p, q: Half: exists n: Node: n in p and n in q
 """
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_a_refuted_fact_with_the_name_of_a_quorum_is_not_used() -> None:
     """What is claimed of the quorum, that there is one, is proved under the same name."""
     for only in ((), ("halves_meet",)):
@@ -310,6 +319,8 @@ safety two_nodes: exists a, b: Node: a != b
 """
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_a_fact_holds_where_there_is_no_quorum_and_says_nothing_there() -> None:
     """Three nodes are two at least, also where the fact names none of them."""
     report = report_on(BIG)
@@ -326,6 +337,7 @@ def test_a_fact_holds_where_there_is_no_quorum_and_says_nothing_there() -> None:
     )
 
 
+@pytest.mark.ci
 def test_a_refuted_fact_tells_all_numbers_that_it_depends_on() -> None:
     report = report_on(
         """protocol Few
@@ -342,6 +354,7 @@ role Third
     assert verdict.explanation.startswith("with 1 node of Node and 4 nodes of Other, {0 nodes} is")
 
 
+@pytest.mark.regression
 @pytest.mark.parametrize("only", [(), ("nothing",)])
 @pytest.mark.parametrize("quorum", ["", "quorum Most of Node: 2 * size > total\n"])
 def test_assumptions_that_contradict_each_other_prove_nothing(
@@ -391,6 +404,7 @@ def test_a_phase_that_overruns_the_limit_loses_no_answered_obligation(monkeypatc
     assert {type(result.verdict) for result in report.obligations} == {Proved, Unknown}
 
 
+@pytest.mark.ci
 def test_a_nested_set_is_refuted_in_a_spec_without_integers() -> None:
     text = """\
 protocol Nest

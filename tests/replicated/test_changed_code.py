@@ -144,6 +144,7 @@ def test_a_logged_switch_has_one_meaning(tried: bytes, wanted: object) -> None:
     assert vars(machine.instance) == wanted
 
 
+@pytest.mark.regression
 @pytest.mark.ci
 def test_a_refused_upgrade_can_be_corrected(tmp_path: Path) -> None:
     async def body(nodes: Replicas) -> None:
@@ -161,6 +162,7 @@ def test_a_refused_upgrade_can_be_corrected(tmp_path: Path) -> None:
     run(body, tmp_path, 1)
 
 
+@pytest.mark.regression
 @pytest.mark.ci
 def test_a_corrected_upgrade_waits_until_all_members_have_it(tmp_path: Path) -> None:
     async def body(nodes: Replicas) -> None:
@@ -220,6 +222,7 @@ def model(head: str, *fields: str) -> Any:
 MODEL = "class User(pydantic.BaseModel)"
 
 
+@pytest.mark.regression
 @pytest.mark.parametrize(
     ("head", "field"),
     [
@@ -292,6 +295,7 @@ class Extended(Shop):
         self.orders.clear()
 
 
+@pytest.mark.regression
 @pytest.mark.ci
 @pytest.mark.parametrize(
     ("quick", "reason"), [(9, "in `cents`"), (0, "`order`, which was changed")]
@@ -314,6 +318,7 @@ def test_a_method_that_changes_after_a_kill_is_noticed(
     run(body, tmp_path, 1)
 
 
+@pytest.mark.ci
 def test_a_value_that_differs_in_each_run_does_not_stop_a_killed_node(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -18,6 +18,7 @@ from tests.replicated.test_mistakes import Store
 SMALL = replicated.Tuning(part_bytes=1000)
 
 
+@pytest.mark.ci
 def test_unchanged_files_of_the_store_are_written_again(tmp_path: Path) -> None:
     async def body() -> None:
         node = Kept(tmp_path)

@@ -32,7 +32,7 @@ async def lead(proxy, schedule):
                 task.cancel()
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_ten_lines_run_as_three_processes_and_their_data_is_upgraded(tmp_path: Path) -> None:
     assert len(PROGRAM.splitlines()) <= 10
     cluster, program = addresses(3), PROGRAM

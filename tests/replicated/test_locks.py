@@ -8,6 +8,8 @@ from accordant_runtime.replicated import Election, LeaseLost, Lock
 
 from tests.replicated.clusters import Replicas, run, until
 
+pytestmark = pytest.mark.ci
+
 
 def test_holders_exclude_each_other_and_tokens_grow(tmp_path: Path) -> None:
     async def body(nodes: Replicas) -> None:
@@ -40,7 +42,6 @@ def test_holders_exclude_each_other_and_tokens_grow(tmp_path: Path) -> None:
     run(body, tmp_path)
 
 
-@pytest.mark.ci
 def test_a_dead_leader_is_succeeded_and_an_isolated_one_is_told(tmp_path: Path) -> None:
     async def body(nodes: Replicas) -> None:
         await nodes.start(None)

@@ -12,7 +12,6 @@ from tests.replicated.clusters import Replicas, run, until
 from tests.replicated.test_objects import SMALL, Counter
 
 
-@pytest.mark.quick
 def test_a_new_node_takes_over_from_snapshot_files(tmp_path: Path) -> None:
     async def body(nodes: Replicas) -> None:
         everyone = nodes.cluster

@@ -88,6 +88,8 @@ def call(machine: ObjectMachine, method: str, *arguments: object) -> Any:
     return outcome(replies[0])
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 @pytest.mark.parametrize("size", [0, 300_000])
 def test_the_call_that_stores_an_unsavable_value_reports_it(size: int) -> None:
     machine = ObjectMachine(versions(Store))
@@ -101,6 +103,8 @@ def test_the_call_that_stores_an_unsavable_value_reports_it(size: int) -> None:
             call(machine, "callback", "c")
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 @pytest.mark.parametrize("size", [0, 300_000])
 def test_a_read_adds_no_key_to_a_defaultdict(size: int) -> None:
     machine = ObjectMachine(versions(Store))
@@ -162,6 +166,7 @@ class Careless:
         return time.monotonic()
 
 
+@pytest.mark.ci
 def test_clocks_and_randomness_are_found_with_their_lines() -> None:
     lines = Path(__file__).read_text().splitlines()
     found = {name: lines[int(at.split(":")[-1]) - 1] for at, name, _ in Class(Careless).hazards()}
@@ -189,6 +194,7 @@ def test_mutable_class_attributes_are_found() -> None:
     assert Class(Jobs).unsaved() == ["Jobs.last", "Job.tags"]
 
 
+@pytest.mark.slow
 def test_a_call_that_a_member_cannot_run_is_refused(tmp_path: Path) -> None:
     async def body(nodes: Replicas) -> None:
         await nodes.start(Store, "s2", "s3")
@@ -209,6 +215,7 @@ def test_a_call_that_a_member_cannot_run_is_refused(tmp_path: Path) -> None:
     run(body, tmp_path)
 
 
+@pytest.mark.ci
 def test_a_member_of_the_previous_release_gets_payloads(tmp_path: Path) -> None:
     async def body(nodes: Replicas) -> None:
         await nodes.start(Store, "s1", "s2")
@@ -226,6 +233,7 @@ def test_a_member_of_the_previous_release_gets_payloads(tmp_path: Path) -> None:
     run(body, tmp_path)
 
 
+@pytest.mark.ci
 def test_a_call_that_stops_the_node_can_be_skipped(tmp_path: Path) -> None:
     async def body(nodes: Replicas) -> None:
         await nodes.start(Extended)
@@ -243,6 +251,8 @@ def test_a_call_that_stops_the_node_can_be_skipped(tmp_path: Path) -> None:
     run(body, tmp_path, 1)
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_a_replay_never_turns_a_success_into_a_failure(tmp_path: Path) -> None:
     async def body(nodes: Replicas) -> None:
         await nodes.start(Store)
@@ -258,6 +268,8 @@ def test_a_replay_never_turns_a_success_into_a_failure(tmp_path: Path) -> None:
     run(body, tmp_path, 1)
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_a_replay_never_turns_a_failure_into_a_success(tmp_path: Path) -> None:
     async def body(nodes: Replicas) -> None:
         await nodes.start(Picky)
@@ -269,6 +281,8 @@ def test_a_replay_never_turns_a_failure_into_a_success(tmp_path: Path) -> None:
     run(body, tmp_path, 1)
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_a_repair_stops_at_a_call_that_other_nodes_may_have_acknowledged(tmp_path: Path) -> None:
     async def body(nodes: Replicas) -> None:
         await nodes.start(Store)
@@ -289,6 +303,8 @@ def test_a_repair_stops_at_a_call_that_other_nodes_may_have_acknowledged(tmp_pat
     run(body, tmp_path, 1)
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_an_attribute_with_data_goes_only_on_request(tmp_path: Path) -> None:
     class Counting(Store):
         def __init__(self) -> None:
@@ -384,7 +400,7 @@ with replicated.start(Counter, "s1", {"s1": sys.argv[1]}, "data", **options) as 
 """
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_fork_a_clock_and_a_method_that_ends_the_process(tmp_path: Path) -> None:
     def started(options: str) -> tuple[list[str], dict[str, Any]]:
         command = [sys.executable, "-Wignore", "-c", PROGRAM, address, options]

@@ -297,7 +297,9 @@ class Model(RuleBasedStateMachine):
         await self.nodes.start(self.deployed(Shop))
 
 
-@pytest.mark.ci_cases("1-3")
+@pytest.mark.regression(only=["1-3"])
+@pytest.mark.ci
+@pytest.mark.slow(but=["1-3"])
 @pytest.mark.parametrize(("size", "examples"), [(1, 3), (1, 8), (3, 12)])
 def test_a_replicated_object_behaves_like_a_plain_one(
     size: int, examples: int, monkeypatch: pytest.MonkeyPatch

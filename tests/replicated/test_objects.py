@@ -17,6 +17,8 @@ from accordant_runtime.replicated.user_objects import object_service
 
 from tests.replicated.clusters import Replicas, addresses, run, until
 
+pytestmark = pytest.mark.ci
+
 SMALL = replicated.Tuning(log_bytes=2000, part_bytes=1000)
 
 
@@ -190,6 +192,7 @@ def test_a_diverged_leader_stops_and_the_majority_continues(tmp_path: Path) -> N
     run(body, tmp_path)
 
 
+@pytest.mark.regression
 def test_a_pause_during_one_check_does_not_postpone_the_next(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -208,6 +211,7 @@ def test_a_pause_during_one_check_does_not_postpone_the_next(
     run(body, tmp_path)
 
 
+@pytest.mark.slow
 def test_random_replicas_all_stop_and_are_repaired_from_one(tmp_path: Path) -> None:
     async def body(nodes: Replicas) -> None:
         await nodes.start(Gambling)
@@ -236,6 +240,7 @@ class Extended(Counter):
         self.name = name
 
 
+@pytest.mark.slow
 def test_changed_code_does_not_reinterpret_the_log(tmp_path: Path) -> None:
     async def body(nodes: Replicas) -> None:
         await nodes.start(Counter)
@@ -270,6 +275,7 @@ class Cents:
         return self.cents
 
 
+@pytest.mark.slow
 def test_a_new_version_is_rolled_out(tmp_path: Path) -> None:
     second = replicated.version(2, previous=Counter)(type("Second", (Cents,), {}))
     alone = replicated.version(2)(type("Alone", (Cents,), {}))
@@ -294,6 +300,7 @@ def test_a_new_version_is_rolled_out(tmp_path: Path) -> None:
     run(body, tmp_path)
 
 
+@pytest.mark.slow
 def test_a_failing_upgrade_leaves_the_old_version_running(tmp_path: Path) -> None:
     attempts = []
 

@@ -149,6 +149,8 @@ class Counting:
         return self.count
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_a_node_stops_unless_the_change_is_called_harmless(tmp_path: Path) -> None:
     async def body(nodes: Replicas) -> None:
         await nodes.start(Counting)
@@ -173,6 +175,8 @@ class Stamps:
         return self.count
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_a_class_that_reads_the_clock_starts_only_if_that_is_called_harmless(
     tmp_path: Path,
 ) -> None:
@@ -247,6 +251,7 @@ class Till:
         return self.cart.price
 
 
+@pytest.mark.regression
 @pytest.mark.ci
 @pytest.mark.parametrize("calls", [[("note_day",)], [("add",), ("price",), ("add",), ("pay",)]])
 def test_copies_run_at_another_time_and_without_reads(calls: Any) -> None:
@@ -260,6 +265,7 @@ def test_a_class_that_passes_is_refused_for_its_clocks() -> None:
         replicated.check(Till, [("add",), ("price",), ("pay",)])
 
 
+@pytest.mark.regression
 @pytest.mark.ci
 def test_drawn_calls_show_a_counter_on_a_class() -> None:
     with pytest.raises(replicated.CheckFailed) as failed:
@@ -272,13 +278,14 @@ def test_drawn_calls_show_a_counter_on_a_class() -> None:
     )
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_correct_class_passes() -> None:
     with pytest.warns(UserWarning, match="every call of refuse raised"):
         replicated.check(partial(Tags, 3), examples=6)
 
 
 @pytest.mark.ci
+@pytest.mark.slow(but=["calls3-reading `peek` changes the state"])
 @pytest.mark.parametrize(
     ("calls", "problem"),
     [
@@ -293,7 +300,7 @@ def test_other_faults_are_found(calls: Any, problem: str) -> None:
         replicated.check(Faulty, calls)
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.parametrize("calls", [[("end",)], [("add", "a"), ("end",)]])
 def test_a_call_that_ends_the_process_is_reported(calls: Any) -> None:
     with pytest.raises(replicated.ClassError, match="ended the process"):

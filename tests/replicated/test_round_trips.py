@@ -179,6 +179,8 @@ def exercise(value: Any, seen: dict[int, Any]) -> object:
     return kind, names, each(getattr(value, name, "none") for name in names)
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 @settings(max_examples=60, deadline=None, suppress_health_check=list(HealthCheck))
 @given(graphs())
 def test_a_restored_graph_behaves_like_the_original(graph: dict[str, Any]) -> None:
@@ -222,6 +224,8 @@ def test_the_survey_finds_what_the_encoding_refuses(bad: object) -> None:
         assert survey(graph.values()).refused
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_a_long_chain_and_a_reference_to_the_object_itself() -> None:
     class_, owner = Class(lambda: Plain(None)), Plain(None)
     for _ in range(5000):

@@ -89,6 +89,7 @@ def test_a_faulty_value_is_an_error_of_its_call() -> None:
     assert machine.save()
 
 
+@pytest.mark.ci
 def test_a_method_that_a_silent_majority_lacks_is_refused(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -108,6 +109,7 @@ def test_a_method_that_a_silent_majority_lacks_is_refused(
     run(body, tmp_path)
 
 
+@pytest.mark.regression
 @pytest.mark.ci
 def test_a_repair_never_takes_the_snapshot_of_another_node(tmp_path: Path) -> None:
     async def body(nodes: Replicas) -> None:
@@ -154,6 +156,8 @@ def test_a_repair_never_takes_the_snapshot_of_another_node(tmp_path: Path) -> No
     run(body, tmp_path)
 
 
+@pytest.mark.ci
+@pytest.mark.slow(but=["True"])
 @pytest.mark.parametrize("kill", [False, True])
 def test_a_repair_reports_the_calls_that_it_cannot_check(
     tmp_path: Path, log: CapturingLogger, kill: bool
@@ -177,6 +181,7 @@ def test_a_repair_reports_the_calls_that_it_cannot_check(
     run(body, tmp_path, 1)
 
 
+@pytest.mark.ci
 def test_certificates_are_reloaded_from_another_thread(
     tmp_path: Path, log: CapturingLogger
 ) -> None:

@@ -98,6 +98,7 @@ def notes(result: accordant.VerifyResult) -> list[str]:
     return [one["declaration"] for one in result.data["properties"][0]["excluded_by"]]
 
 
+@pytest.mark.slow
 def test_the_note_on_a_link_says_when_it_is_wrong(tmp_path: Path) -> None:
     result = accordant.verify(written(tmp_path, RETRY), jobs=1)
     assert notes(result) == ["fifo"]
@@ -106,6 +107,7 @@ def test_the_note_on_a_link_says_when_it_is_wrong(tmp_path: Path) -> None:
     assert "outside service do not, since a retry uses a new connection" in text
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     "text", [RETRY.replace("on Exists when not answered", "on Exists"), SUM], ids=["order", "twice"]
 )
@@ -114,12 +116,15 @@ def test_a_fault_that_the_violation_does_not_need_gets_no_note(tmp_path: Path, t
     assert (result.status, notes(result)) == ("refuted", [])
 
 
+@pytest.mark.slow
 def test_a_refuted_claim_shows_no_state_that_may_be_unreachable(tmp_path: Path) -> None:
     spec = written(tmp_path, SUM)
     assert "does not preserve" not in accordant.verify(spec, jobs=1).text
     assert "This state may be unreachable" in accordant.verify(spec, jobs=1, details=True).text
 
 
+@pytest.mark.ci
+@pytest.mark.slow(but=["verify"])
 @pytest.mark.parametrize("command", [accordant.verify, accordant.explore])
 def test_a_counterexample_with_armed_timers_is_preferred(tmp_path: Path, command) -> None:
     text = command(written(tmp_path, UNARMED.replace("CLAIM", "not Db.finished"))).text
@@ -128,6 +133,8 @@ def test_a_counterexample_with_armed_timers_is_preferred(tmp_path: Path, command
     assert "not armed" not in text
 
 
+@pytest.mark.ci
+@pytest.mark.slow(only=["verify"])
 @pytest.mark.parametrize("command", [accordant.verify, accordant.explore])
 def test_the_report_says_if_there_is_none(tmp_path: Path, command) -> None:
     spec = written(tmp_path, UNARMED.replace("CLAIM", "Db.finished implies Db.begun"))
@@ -136,6 +143,7 @@ def test_the_report_says_if_there_is_none(tmp_path: Path, command) -> None:
     assert "step 1 fires the timer `finish`, which is not armed" in text
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("beat", ["50 to 50", "50 to 400"])
 def test_the_delays_of_a_watchdog_are_not_blamed(tmp_path: Path, beat: str) -> None:
     result = accordant.verify(written(tmp_path, RESIGN.replace("50 to 50", beat)), jobs=1)
@@ -143,12 +151,14 @@ def test_the_delays_of_a_watchdog_are_not_blamed(tmp_path: Path, beat: str) -> N
     assert "delays" not in result.data["eventualities"][0]["lasso"]["text"]
 
 
+@pytest.mark.ci
 def test_a_larger_size_is_advised_only_if_it_may_help(tmp_path: Path) -> None:
     result = accordant.verify(written(tmp_path, ONE_CALL), jobs=1)
     assert result.data["eventualities"][0]["next"] is None
 
 
 @pytest.mark.ci
+@pytest.mark.slow(but=["infer"])
 @pytest.mark.parametrize("command", [accordant.verify, accordant.infer])
 @pytest.mark.usefixtures("without_derived_lemmas")
 def test_a_lemma_that_an_execution_refutes_is_not_suggested(

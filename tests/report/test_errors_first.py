@@ -1,6 +1,7 @@
 """The counterexample that a report shows ends where the code would raise."""
 
 import accordant
+import pytest
 
 SPEC = """protocol Reads
 request Read
@@ -18,6 +19,7 @@ safety fine: not Node.bad
 """
 
 
+@pytest.mark.ci
 def test_an_index_out_of_range_is_shown_before_what_follows_from_it(tmp_path):
     (path := tmp_path / "reads.accord").write_text(SPEC)
     text = accordant.verify(path, jobs=1).text

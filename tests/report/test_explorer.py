@@ -90,7 +90,8 @@ def test_a_counterexample_is_varied_and_saved_in_the_browser(tmp_path):
     assert_accepted("spec.accord", "explored", "violation: property `exclusive`")
 
 
-@pytest.mark.slow
+@pytest.mark.ci
+@pytest.mark.slow(but=["table_commit-wanted1"])
 @pytest.mark.parametrize(
     ("name", "wanted"),
     [
@@ -145,6 +146,7 @@ def test_a_lasso_keeps_its_loop_until_it_is_changed():
     assert explorer.answer(Request("reset")).execution.loop is not None
 
 
+@pytest.mark.ci
 def test_the_terminal_saves_a_schedule_and_reopens_a_scenario(monkeypatch):
     monkeypatch.setattr("sys.stdin", io.StringIO("hello\nsave mine\nschedule mine\n"))
     assert run("step", str(spec(LOST))).code == 0
@@ -152,6 +154,8 @@ def test_the_terminal_saves_a_schedule_and_reopens_a_scenario(monkeypatch):
     assert "Server.greeted = true" in run("step", "spec.accord", "--counterexample", "mine").out
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_a_lasso_is_never_presented_as_a_pass(monkeypatch):
     monkeypatch.setattr("sys.stdin", io.StringIO("schedule mine\nsave mine\n"))
     out = run("step", str(spec(LASSO)), "--counterexample").out
@@ -191,7 +195,7 @@ def test_bad_options_are_usage_errors():
             assert (result.code, message in result.err) == (2, True), result
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_only_the_page_itself_is_answered():
     with served(spec(LOST)) as address:
         url = urlsplit(address)
@@ -242,7 +246,7 @@ safety counted:
 """
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_calls_have_the_numbers_of_the_report(monkeypatch):
     file = spec(LOST_UPDATE)
     result = run("verify", file, "--only", "counted", "--no-infer", "--jobs", "1", "--json")

@@ -3,6 +3,7 @@
 import json
 from pathlib import Path
 
+import pytest
 from accordant.document.common import Located, Place
 from accordant.report.ci.annotations import annotate
 from accordant.report.ci.junit import junit
@@ -88,6 +89,7 @@ def test_an_annotation_says_where_and_how() -> None:
     assert text.endswith("2. crash")
 
 
+@pytest.mark.ci
 @settings(max_examples=40)
 @given(st.text(st.characters(), max_size=20))
 def test_any_text_can_be_told(text: str) -> None:

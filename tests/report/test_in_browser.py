@@ -10,7 +10,7 @@ from accordant.report.html.write import html
 from tests.report.browser import dump, needs_browser, see
 from tests.report.documents import SPEC, document, ping
 
-pytestmark = needs_browser
+pytestmark = [pytest.mark.slow, needs_browser]
 
 LOOK = """
 const all = (what) => [...document.querySelectorAll(what)];
@@ -23,7 +23,6 @@ const turn = () => new Promise((done) => setTimeout(done, 50));
 """
 
 
-@pytest.mark.ci
 def test_its_own_policy_lets_the_page_work_and_data_stays_text(tmp_path: Path) -> None:
     seen = dump(html(document()), tmp_path)
     assert "<title>Ping&lt;/script&gt;" in seen
@@ -32,7 +31,6 @@ def test_its_own_policy_lets_the_page_work_and_data_stays_text(tmp_path: Path) -
     assert "⟨U+202E⟩evil" in seen  # what would turn the line round is shown
 
 
-@pytest.mark.slow
 def test_keys_and_filters_move_through_an_execution(tmp_path: Path) -> None:
     script = """
       const told = [now()];
@@ -101,7 +99,6 @@ def test_paper_has_all_executions(tmp_path: Path) -> None:
     ]
 
 
-@pytest.mark.slow
 def test_a_long_execution_and_a_spec_of_a_megabyte_open(tmp_path: Path) -> None:
     spec = SPEC + "# a line of the long story of this protocol\n" * 25_000
     page = html(document(ping(600), spec))
@@ -124,7 +121,6 @@ def test_backticks_in_a_sentence_become_code(tmp_path: Path) -> None:
     ]
 
 
-@pytest.mark.slow
 def test_an_undelivered_message_to_the_sender_is_clear_of_its_other_arrows(tmp_path: Path) -> None:
     first, second = ping(2).steps
     steps = (replace(first, sends=(Send("Ask(1)", "a1"), Send("Ask(1)", "b1"))), second)

@@ -5,6 +5,8 @@ import pytest
 
 from tests.compiling import ROOT
 
+pytestmark = pytest.mark.slow
+
 CLEANER = """protocol Cleaner
 opaque File
 opaque Host
@@ -37,7 +39,6 @@ def verify(tmp_path, text):
     return accordant.verify(tmp_path / "spec.accord", quick=True, search=0.1, jobs=1, cache=False)
 
 
-@pytest.mark.ci
 def test_the_form_that_is_shown_completes_the_proof(tmp_path):
     advice = verify(tmp_path, CLEANER).data["failure"]["advice"]
     assert "Only late effects of calls are open: a call of Disk.delete can" in advice
@@ -47,7 +48,6 @@ def test_the_form_that_is_shown_completes_the_proof(tmp_path):
     assert verify(tmp_path, f"{CLEANER}{form}{reason}\n").ok
 
 
-@pytest.mark.ci
 def test_it_is_not_given_while_another_step_is_open(tmp_path):
     text = CLEANER.replace("        invariant file in Catalog.expired\n", "")
     result = verify(
@@ -60,7 +60,6 @@ def test_it_is_not_given_while_another_step_is_open(tmp_path):
     assert "Only late effects" not in result.data["failure"]["advice"]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "status", "text"),
     [

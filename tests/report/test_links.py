@@ -3,6 +3,8 @@
 import accordant
 import pytest
 
+pytestmark = pytest.mark.ci
+
 SPEC = """\
 protocol Notes
 request Go
@@ -76,6 +78,7 @@ eventually ends: Node.began leads to Node.done
 """
 
 
+@pytest.mark.slow
 def test_the_note_names_the_loss_that_keeps_the_goal_from_being_reached(tmp_path):
     (path := tmp_path / "relayed.accord").write_text(RELAYED)
     (found,) = accordant.verify(path, jobs=1).data["eventualities"]
@@ -110,6 +113,7 @@ SLOW_BUG = """\
         if count = 3: bad := true"""
 
 
+@pytest.mark.slow(only=["helps", "helps beside reliable"])
 @pytest.mark.parametrize(
     ("sends", "other", "network", "expected"),
     [

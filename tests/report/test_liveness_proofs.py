@@ -46,6 +46,7 @@ def test_a_chosen_value_is_shown_under_its_name():
     assert "\n  a = a1\n" in failed("never pending Stop to a").counterexample
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("steps", "restarts", "copy"),
     [

@@ -86,6 +86,7 @@ def test_the_lemma_that_is_offered_closes_the_proof():
     assert decided(f"{TANKS}{lemma}\n").status == "proved"
 
 
+@pytest.mark.ci
 def test_a_lemma_that_a_sampled_state_violates_is_not_offered():
     report = decided(RELAY)
     false = compile_text(f"{RELAY}invariant false_: forall n: Node: not sent Ready(true) from n")
@@ -111,7 +112,8 @@ def test_the_words_that_hide_an_exists_are_quoted(words, other):
     assert re.findall("`(sent .*?)`", sentence) == [words, other]
 
 
-@pytest.mark.slow
+@pytest.mark.ci
+@pytest.mark.slow(but=["delta_fix-active_is_complete"])
 @pytest.mark.parametrize(
     ("name", "claim"), [("delta_fix", "active_is_complete"), ("chord_fix", "callback_comes_last")]
 )

@@ -10,6 +10,8 @@ import pytest
 
 from tests.command.running import run
 
+pytestmark = pytest.mark.ci
+
 pytest_plugins = ["pytester"]
 
 SAFETY = "safety asked: forall n: Node: n.done implies requested Go at n\n"
@@ -46,7 +48,7 @@ def published(*arguments: object) -> str:
     return "\n".join(line for line in result.out.splitlines() if not line.startswith("::"))
 
 
-@pytest.mark.ci
+@pytest.mark.regression
 def test_verify_counts_it_in_the_last_line_and_names_a_command_that_decides_it(spec: Path) -> None:
     text = published("verify", spec, "--report", "out.html")
     assert text.splitlines()[-1].startswith(
@@ -57,7 +59,7 @@ def test_verify_counts_it_in_the_last_line_and_names_a_command_that_decides_it(s
     assert run(*command, "--jobs", "1").code == 1
 
 
-@pytest.mark.ci
+@pytest.mark.regression
 def test_build_counts_it_in_its_output_and_in_the_header(spec: Path) -> None:
     assert f"written; {COUNT}" in published("build", spec, "--output", "out")
     (module,) = Path("out").glob("a*.py")
@@ -66,7 +68,7 @@ def test_build_counts_it_in_its_output_and_in_the_header(spec: Path) -> None:
     assert run("validate", module).code == 0
 
 
-@pytest.mark.ci
+@pytest.mark.regression
 def test_simulate_counts_it_unless_it_checks_it(spec: Path) -> None:
     accordant.build(spec, output="out", unproved=True)
     (module,) = Path("out").glob("a*.py")
@@ -76,6 +78,7 @@ def test_simulate_counts_it_unless_it_checks_it(spec: Path) -> None:
     assert "on_demand" not in accordant.simulate(module, seeds=2, jobs=1, on_demand=True).data
 
 
+@pytest.mark.regression
 def test_a_spec_with_no_other_claim_does_not_pass(spec: Path) -> None:
     spec.write_text(SPEC.replace(SAFETY, ""))
     result = accordant.verify(spec, jobs=1)
@@ -83,7 +86,7 @@ def test_a_spec_with_no_other_claim_does_not_pass(spec: Path) -> None:
     assert accordant.explore(spec, size="Node=1").status == "unknown"
 
 
-@pytest.mark.ci
+@pytest.mark.regression
 def test_the_last_line_of_an_upgrade_keeps_the_limits_of_the_spec(spec: Path) -> None:
     text = SPEC.replace(
         "done := true", "\n        assume forall n: Node: not n.done\n        done := true"
@@ -95,7 +98,7 @@ def test_the_last_line_of_an_upgrade_keeps_the_limits_of_the_spec(spec: Path) ->
     assert COUNT in last
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_the_pytest_plugin_skips_it(pytester: pytest.Pytester) -> None:
     pytester.makefile(".accord", spec=SPEC)
     pytester.runpytest_subprocess("--accordant", "spec.accord").assert_outcomes(passed=2, skipped=1)

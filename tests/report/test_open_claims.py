@@ -104,6 +104,7 @@ def drift(tmp_path_factory: pytest.TempPathFactory) -> Drift:
     return Drift(tmp_path_factory.mktemp("drift"))
 
 
+@pytest.mark.slow
 def test_each_open_claim_has_a_failing_step_in_every_format(drift: Drift) -> None:
     data = schema.encode(drift.document)
     failure = data["failure"]
@@ -118,6 +119,7 @@ def test_each_open_claim_has_a_failing_step_in_every_format(drift: Drift) -> Non
         assert f"does not preserve {name}" in verdicts(data)[name].execution
 
 
+@pytest.mark.ci
 def test_the_failing_steps_are_offered_before_the_end(drift: Drift) -> None:
     assert {news["status"] for news in drift.news} == {"unfinished"}
     shown = [latest_verdicts(None, news) for news in drift.news]
@@ -184,6 +186,7 @@ def test_fifty_undecided_obligations_take_one_sentence() -> None:
     assert "claim0 in Node.on_step0 (out of time); and 49 more obligations" in " ".join(lines)
 
 
+@pytest.mark.ci
 def test_a_round_with_many_open_claims_names_them_all_in_fifty_lines(tmp_path: Path) -> None:
     numbers = range(10)
     text = "protocol Many\nrequest Go\nrole Node single never crashes:\n"
@@ -196,6 +199,7 @@ def test_a_round_with_many_open_claims_names_them_all_in_fifty_lines(tmp_path: P
     assert {*re.findall(r"does not preserve (\w+)", shown)} == {f"s{n}" for n in numbers}
 
 
+@pytest.mark.ci
 def test_an_outline_that_stands_at_a_step_is_to_be_strengthened() -> None:
     model = compile_file(ROOT / "benchmarks/rounds/mapreduce_round.accord").model
     advice = {action.name: remedy(model, None, action) for action in model.actions}
@@ -233,7 +237,7 @@ def test_a_counterexample_has_no_internal_names(
     assert not INTERNAL.search(result.text)
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_an_upgrade_quotes_whole_lines_and_fits_80_columns(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -1,6 +1,7 @@
 """The page of `simulate --play` draws a run."""
 
 import accordant
+import pytest
 from accordant.api.results import part_of
 
 SPEC = """\
@@ -43,6 +44,7 @@ def execution(tmp_path, code):
     return found
 
 
+@pytest.mark.slow
 def test_a_failure_is_drawn_up_to_the_wrong_step(tmp_path) -> None:
     found = execution(tmp_path, Wrong)
     last = found.steps[-1]
@@ -52,6 +54,7 @@ def test_a_failure_is_drawn_up_to_the_wrong_step(tmp_path) -> None:
     assert [place.partition(".")[2] for place in found.initial] == ["last"]
 
 
+@pytest.mark.ci
 def test_a_run_without_a_failure_is_drawn(tmp_path) -> None:
     found = execution(tmp_path, Server)
     assert (found.tone, len(found.remarks)) == ("plain", 1)

@@ -46,6 +46,7 @@ def has_focus(tab, selector):
     return tab.value(f"{FOCUSED}.matches({selector!r})")
 
 
+@pytest.mark.slow
 def test_a_double_click_takes_one_step_and_its_output_is_shown(tab, page):
     page(GATE)
     box = tab.box("[...document.querySelectorAll('.offer')].find((e) => /Red/.test(e.textContent))")
@@ -76,6 +77,7 @@ def test_the_state_stays_in_sight_with_its_filters_and_the_violation_keeps_its_m
     assert "Granted" in tab.value(f"{first('.label.bad')}.previousSibling.textContent")
 
 
+@pytest.mark.slow
 def test_an_edited_spec_is_read_again(tab, page):
     address = page(CRASH, "--counterexample")
     file = Path("spec.accord")

@@ -27,6 +27,8 @@ def refuted(directory, text, **options):
     return result
 
 
+@pytest.mark.ci
+@pytest.mark.slow(but=["key"])
 @pytest.mark.parametrize(
     ("body", "claim", "shown"),
     [
@@ -72,6 +74,8 @@ safety once: forall o: Order: not repeated(EVENT)
 """
 
 
+@pytest.mark.ci
+@pytest.mark.slow(but=["equal"])
 @pytest.mark.parametrize(
     ("body", "event", "phrase"),
     [

@@ -10,6 +10,8 @@ from tests.deciding import decide_claims
 from tests.inference.derived.test_derived import PROOF_ONLY, derived
 from tests.upgrade.verified import edited
 
+pytestmark = pytest.mark.ci
+
 # No other step changes `chosen` while the task lives. That none does later needs `b = 2 * a`.
 READS = """protocol Reads
 request Read
@@ -38,6 +40,7 @@ LATE = edited(
 )
 
 
+@pytest.mark.slow(only=["an output"])
 @pytest.mark.parametrize("text", [READS, LATE], ids=["an output", "a late call"])
 def test_an_outline_that_does_not_outlast_its_task_is_not_to_be_strengthened(text):
     advice = failure_of(derived(text), "reads.accord").advice

@@ -139,6 +139,7 @@ def test_a_cluster_that_breaks_it_is_refused(tmp_path: Path) -> None:
     assert read_config(path).cluster(module).node == ("n1", "n2", "n3")
 
 
+@pytest.mark.slow
 def test_it_is_proved_with() -> None:
     report = decide_claims(model_of(SPEC), VerifyOptions(timeout=300.0))
     assert report.status == "proved"

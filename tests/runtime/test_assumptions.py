@@ -14,7 +14,7 @@ SPEC = Path(__file__).parents[2] / "specs" / "three_phase_commit.accord"
 SIZES = {"Participant": 2}
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_node_that_stops_does_not_restart() -> None:
     one = compile_file(SPEC)
     module, monitor = module_of(one.protocol), Monitor(one.model)
@@ -29,7 +29,7 @@ def test_a_node_that_stops_does_not_restart() -> None:
     assert crashed
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_what_is_assumed_is_not_broken() -> None:
     """The failure detector of a checked run suspects nobody who is up."""
     one = compile_file(SPEC)

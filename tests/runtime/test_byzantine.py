@@ -56,6 +56,7 @@ def forgers(run: Run) -> set[str]:
     return {step.node for step in run.schedule.steps if isinstance(step, Forge)}
 
 
+@pytest.mark.ci
 def test_simulated_liars_are_steps_of_the_model() -> None:
     monitor = Monitor(model_of(SPEC))
     seen: set[str] = set()
@@ -69,6 +70,7 @@ def test_simulated_liars_are_steps_of_the_model() -> None:
     assert len(seen) > 1  # it is not always the same node
 
 
+@pytest.mark.ci
 def test_forged_messages_name_nodes_of_the_right_roles(tmp_path: Path) -> None:
     """The module takes any node for any other; what is forged is to be a message of the model."""
     spec = tmp_path / "tickets.accord"
@@ -83,6 +85,7 @@ def test_forged_messages_name_nodes_of_the_right_roles(tmp_path: Path) -> None:
     assert forged > 100
 
 
+@pytest.mark.ci
 def test_what_was_forged_is_run_again() -> None:
     faults = replace(DEFAULT_FAULTS, swarm=False)
     seeds = (simulate(MODULE, CLUSTER, s, steps=60, faults=faults, record=True) for s in range(9))
@@ -100,6 +103,7 @@ def test_without_faults_nobody_lies() -> None:
     assert forgers(run) == set()
 
 
+@pytest.mark.slow
 def test_only_where_the_spec_has_such_nodes() -> None:
     module = module_of(PAXOS)
     run = simulate(module, make_cluster(module), 1, steps=60)
@@ -114,6 +118,7 @@ def test_a_replay_has_no_more_liars_than_there_may_be() -> None:
         replay(MODULE, schedule_for(MODULE, CLUSTER, (one, heard, two)))
 
 
+@pytest.mark.slow
 def test_nobody_lies_where_the_spec_has_no_liars() -> None:
     module = module_of(PAXOS)
     prepare = module.MESSAGES["Prepare"](module.ORDEREDS["Ballot"])
@@ -128,7 +133,7 @@ def test_a_schedule_says_who_is_sent_what_is_forged() -> None:
         loads(MODULE, text.replace('"to": "n2"', '"to": "n9"'))
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_hypothesis_has_them_lie() -> None:
     machine = protocol_machine(MODULE, CLUSTER, model_of(SPEC))
     run_state_machine_as_test(machine, settings=FIXED)

@@ -18,6 +18,8 @@ from accordant_runtime.simulation.replay import replay
 
 from tests.runtime.building import SPECS, TWO_PHASE_COMMIT, model_of, module_path
 
+pytestmark = pytest.mark.ci
+
 MAJORITY = SPECS / "flawed" / "two_phase_commit_majority.accord"
 
 
@@ -48,6 +50,7 @@ def test_a_campaign_adds_up_its_runs() -> None:
     assert comparable(alone) == comparable(result)
 
 
+@pytest.mark.regression
 def test_a_request_holds_nodes_of_the_role_that_it_is_about(tmp_path: Path) -> None:
     spec = tmp_path / "watch.accord"
     spec.write_text("""protocol Watch
@@ -68,7 +71,7 @@ safety told: forall w: Worker: w in Watcher.gone implies output Gone(w)
     assert result.outputs["Gone"] > 50
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_the_smallest_seed_with_a_violation_is_found_and_shrunk() -> None:
     path = module_path(MAJORITY)
     plan = Plan(
@@ -91,7 +94,7 @@ def test_the_smallest_seed_with_a_violation_is_found_and_shrunk() -> None:
     assert replay(module, again).taken == steps
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_an_order_that_depends_on_hashes_is_found() -> None:
     """The sets of a restarted node come in the order of their hashes in this mutant."""
     leak = ("in sorted(self.in_doubt, key=repr)", "in self.in_doubt")

@@ -61,6 +61,7 @@ def first_violation(
     return None
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("spec", "sizes"),
     [
@@ -76,6 +77,8 @@ def test_generated_code_takes_the_steps_of_its_model(spec: Path, sizes: dict[str
     assert first_violation(spec, seeds=range(10), sizes=sizes) is None
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_a_ghost_has_a_meaning_at_values_that_come_up_later(tmp_path: Path) -> None:
     spec = tmp_path / "gate.accord"
     spec.write_text(GATE)
@@ -102,6 +105,7 @@ role Node:
 """
 
 
+@pytest.mark.regression
 @pytest.mark.parametrize(
     ("type", "value", "sorts"),
     [
@@ -124,6 +128,7 @@ def test_a_run_is_replayed_only_for_a_ghost_that_a_step_changes_at_new_values(
     assert {str(sort) for sort in swept(model_of(spec))} == sorts
 
 
+@pytest.mark.regression
 def test_a_ghost_is_swept_in_each_sort_that_reaches_it(tmp_path: Path) -> None:
     """`kept` has rows at new keys by itself, and at further stamps only through `above`."""
     spec = tmp_path / "ghosts.accord"
@@ -136,6 +141,7 @@ def test_a_ghost_is_swept_in_each_sort_that_reaches_it(tmp_path: Path) -> None:
     assert {one.name for one in swept_above(model_of(spec))} == {"ghost.kept", "ghost.above"}
 
 
+@pytest.mark.ci
 def test_picks_that_a_step_does_not_reach_are_not_combined(tmp_path: Path) -> None:
     spec = tmp_path / "picks.accord"
     spec.write_text(
@@ -154,6 +160,7 @@ def test_picks_that_a_step_does_not_reach_are_not_combined(tmp_path: Path) -> No
     assert first_violation(spec, seeds=range(2), sizes={"Node": 1}) is None
 
 
+@pytest.mark.regression
 def test_a_crash_that_resets_an_answer_sweeps_nothing(tmp_path: Path) -> None:
     spec = tmp_path / "counting.accord"
     spec.write_text(
@@ -212,6 +219,13 @@ MUTANTS = [
 ]
 
 
+@pytest.mark.ci
+@pytest.mark.slow(
+    but=[
+        "spec6-self.in_doubt.add(transaction)-pass",
+        "spec8-self.state = ProposerState.PROPOSING-pass",
+    ]
+)
 @pytest.mark.parametrize(("spec", "old", "new"), MUTANTS)
 def test_a_change_to_the_code_is_a_mismatch(spec: Path, old: str, new: str) -> None:
     violation = first_violation(spec, ((old, new),), seeds=range(60))
@@ -220,6 +234,7 @@ def test_a_change_to_the_code_is_a_mismatch(spec: Path, old: str, new: str) -> N
     assert violation.detail
 
 
+@pytest.mark.ci
 def test_an_output_that_the_model_does_not_make() -> None:
     violation = first_violation(
         ALL_CONSTRUCTS,
@@ -236,9 +251,8 @@ UNLUCKY = Faults(latency=Latency(500, 100_000), crash_interval=60, down_range=(5
 """Messages as slow as the retries of proposers, and many short crashes."""
 
 
-@pytest.mark.default_cases(
-    "paxos_deaf_proposer-sizes1-faults1-20", "paxos_half_quorum-sizes2-faults2-400"
-)
+@pytest.mark.ci
+@pytest.mark.slow(but=["two_phase_commit_majority-sizes0-faults0-20"])
 @pytest.mark.parametrize(
     ("name", "sizes", "faults", "seeds"),
     [
@@ -311,7 +325,7 @@ class Thorough(Monitor):
         return stop
 
 
-@pytest.mark.default_cases("all_constructs", "paxos", "two_phase_commit")
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("spec", "sizes"),
     [
@@ -332,6 +346,7 @@ def test_what_is_equal_in_its_changes_is_equal(spec: Path, sizes: dict[str, int]
         assert monitor.violations == []
 
 
+@pytest.mark.ci
 def test_a_long_run_is_replayed_ever_more_rarely(tmp_path: Path, monkeypatch) -> None:
     spec = tmp_path / "rising.accord"
     spec.write_text(

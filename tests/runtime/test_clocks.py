@@ -63,6 +63,7 @@ def test_some_clocks_run_as_slow_as_the_drift_allows_and_some_as_fast():
     assert (min(gains), max(gains)) == (990, 1010)
 
 
+@pytest.mark.slow
 def test_a_run_replays_from_its_text_and_some_timers_fire_as_early_as_allowed():
     slack = []
     for seed in range(8):
@@ -83,6 +84,7 @@ def test_a_run_replays_from_its_text_and_some_timers_fire_as_early_as_allowed():
     assert min(slack) == 0 < max(slack)
 
 
+@pytest.mark.ci
 def test_long_timers_fire_although_requests_keep_restarting_them():
     module = module_of(ROOT / "tests/features/clocks/specs/timers.accord")
     runs = [simulate(module, make_cluster(module), s, steps=200, record=True) for s in range(10)]
@@ -135,6 +137,7 @@ def violations(spec, schedule):
     return [(v.name, v.step) for v in monitor.violations]
 
 
+@pytest.mark.slow
 def test_seeds_find_a_lease_that_ignores_the_drift():
     spec = wrong_lease()
     plan = Plan(str(module_path(spec)), model=model_of(spec), steps=200)
@@ -145,6 +148,7 @@ def test_seeds_find_a_lease_that_ignores_the_drift():
     assert max(schedule.clocks.values()) < NANOSECONDS
 
 
+@pytest.mark.slow
 def test_a_counterexample_with_ticks_replays_on_the_code():
     spec = wrong_lease()
     found = explore(model_of(spec), ExploreOptions(sizes={"Client": 2}, seconds=60)).found

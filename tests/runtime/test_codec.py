@@ -25,6 +25,7 @@ MESSAGES = st.one_of(
 )
 
 
+@pytest.mark.slow
 @given(MESSAGES)
 @settings(max_examples=200, derandomize=True)
 def test_what_is_encoded_decodes_to_itself(case: tuple[dict[str, Any], Any]) -> None:

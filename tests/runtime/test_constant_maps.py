@@ -27,6 +27,7 @@ GIVEN = {
 }
 
 
+@pytest.mark.slow
 def test_a_run_is_the_model_s_whatever_they_are() -> None:
     module, monitor = module_of(SPEC), Monitor(model_of(SPEC))
     cluster = make_cluster(module, {"Node": 2})

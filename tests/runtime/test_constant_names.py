@@ -38,6 +38,7 @@ def spec(tmp_path: Path) -> Path:
     return path
 
 
+@pytest.mark.ci
 def test_an_execution_of_the_model_runs_on_the_code(spec: Path) -> None:
     model, module = model_of(spec), module_of(spec)
     (found,) = (result.execution for result in decide_claims(model).properties)

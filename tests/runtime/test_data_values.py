@@ -47,6 +47,7 @@ def nesting() -> Any:
     return module_of(NESTING)
 
 
+@pytest.mark.slow
 def test_random_requests_survive_every_encoding(m: Any, nesting: Any) -> None:
     for module in m, nesting:
         codec, stored, requests = Codec(module), ValueCodec(module), Requests(module, ROLES)
@@ -62,6 +63,7 @@ def test_random_requests_survive_every_encoding(m: Any, nesting: Any) -> None:
                 assert {stored.decode(stored.encode(fields))} == {fields}
 
 
+@pytest.mark.ci
 @settings(max_examples=30, deadline=None)
 @given(st.data())
 def test_messages_survive_the_wire(m: Any, data: st.DataObject) -> None:
@@ -71,6 +73,7 @@ def test_messages_survive_the_wire(m: Any, data: st.DataObject) -> None:
     assert MessageCodec(m, ROLES).decode(FIRST_MESSAGE, frame[6:]) == message
 
 
+@pytest.mark.slow
 def test_encodings_do_not_depend_on_the_order_of_insertion(m: Any) -> None:
     one, other = m.Shelf({"a": 1, "b": 2}, []), m.Shelf({"b": 2, "c": 0, "a": 1}, [])
     assert Codec(m).encode(one) == Codec(m).encode(other) == [[["a", 1], ["b", 2]], []]
@@ -90,6 +93,7 @@ def test_short_forms_of_input(m: Any) -> None:
         decoded("Reset", json.loads("[" * 500 + "]" * 500))
 
 
+@pytest.mark.slow
 def test_constants_from_a_file(nesting: Any) -> None:
     data = {"table": [["A", [1, 1]]], "first": {"Leaf": ["v"]}, "limits": [[2], [3]]}
     assert decode_constants(nesting, ROLES, "a", data) == {
@@ -118,11 +122,13 @@ def test_a_malformed_message_is_refused(m: Any, fields: list[object]) -> None:
         MessageCodec(m, ROLES).decode(FIRST_MESSAGE, msgspec.msgpack.encode(fields))
 
 
+@pytest.mark.slow
 def test_a_default_entry_from_a_peer_is_dropped(m: Any) -> None:
     body = msgspec.msgpack.encode([[], [["a", 0]], [["k", []]], [4]])
     assert MessageCodec(m, ROLES).decode(FIRST_MESSAGE, body) == m.State([], {}, {}, m.Noop())
 
 
+@pytest.mark.slow
 def test_limits(m: Any) -> None:
     codec, entry = MessageCodec(m, ROLES), m.Entry(1, set(), None)
     assert isinstance(codec.encode(m.State([entry] * 100_000, {}, {}, None)), Large)
@@ -158,6 +164,7 @@ def test_a_long_durable_list_writes_only_its_changes(tmp_path: Path) -> None:
     store.close()
 
 
+@pytest.mark.ci
 def test_an_index_out_of_range_is_a_failed_assertion_and_lists_shrink(tmp_path: Path) -> None:
     spec = tmp_path / "third.accord"
     spec.write_text(
@@ -177,6 +184,7 @@ def test_an_index_out_of_range_is_a_failed_assertion_and_lists_shrink(tmp_path: 
         assert len(step.request.xs) == 1  # type: ignore[attr-defined]
 
 
+@pytest.mark.slow
 def test_a_run_is_the_same_for_every_hash_seed() -> None:
     program = (
         "import sys; import accordant_runtime as r\n"

@@ -12,6 +12,8 @@ from tests.compiling import compile_text
 from tests.runtime.building import model_of, module_of, module_path, scratch
 from tests.runtime.tracing import write_traces
 
+pytestmark = pytest.mark.ci
+
 SPEC = """protocol Orders
 opaque Order
 request Place(order: Order)
@@ -91,6 +93,7 @@ def verdicts(module, directory):
     return monitor.violations, check_trace(own, model_of(right), recording, TraceOptions())
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("delay", ["10 to 20", "30 to 40"])
 def test_right_effects_pass_whatever_the_delays(delay, tmp_path):
     violations, verdict = verdicts(module_of(*impostor("10 to 20", delay)), tmp_path)
@@ -98,6 +101,7 @@ def test_right_effects_pass_whatever_the_delays(delay, tmp_path):
     assert isinstance(verdict, Conforms)
 
 
+@pytest.mark.regression
 @pytest.mark.parametrize("name", WRONG)
 def test_wrong_effects_fail(name, tmp_path):
     old, new, effect, words = WRONG[name]
@@ -111,6 +115,7 @@ def test_wrong_effects_fail(name, tmp_path):
     assert effect.split()[-1] in SPEC.splitlines()[span.line - 1]
 
 
+@pytest.mark.regression
 def test_the_fixtures_fail_on_an_order_that_is_shipped_twice(accordant):
     async def body(cluster):
         for _ in range(2):

@@ -2,6 +2,7 @@
 
 from pathlib import Path
 
+import pytest
 from accordant.conformance import Monitor
 from accordant_runtime.membership import make_cluster
 from accordant_runtime.simulation.simulator import simulate
@@ -32,6 +33,8 @@ role Base:
 """
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_constants_answers_and_requests_have_nodes_of_their_role(tmp_path: Path) -> None:
     path = tmp_path / "friends.accord"
     path.write_text(SPEC)

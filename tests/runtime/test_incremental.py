@@ -18,6 +18,8 @@ from tests.flawed import cases
 from tests.runtime.building import PAXOS, PAXOS_SIZES, model_of, module_of
 from tests.runtime.test_checking import GATE, MUTANTS
 
+pytestmark = pytest.mark.ci
+
 
 class Continuing(Monitor):
     """Notes each false property with its step and goes on, so that a run shows many."""
@@ -57,20 +59,19 @@ def flawed(case, seeds):
 QUICK = ("paxos_deaf_proposer", "paxos_half_quorum", "two_phase_commit_majority")
 
 
-@pytest.mark.default_cases("two_phase_commit_majority")
+@pytest.mark.slow
 @pytest.mark.parametrize("case", [c for c in cases.CASES if c.name in QUICK], ids=lambda c: c.name)
 def test_flawed_specs(case):
     assert flawed(case, range(6))
 
 
-@pytest.mark.ci
+@pytest.mark.slow(but=["one_phase_paxos"])
 @pytest.mark.parametrize("case", cases.CASES, ids=lambda case: case.name)
-@pytest.mark.slow_cases("[!cpt]*")
 def test_all_flawed_specs(case):
     flawed(case, range(10, 16))
 
 
-@pytest.mark.ci
+@pytest.mark.slow(but=["spec3-self.in_doubt.add(transaction)-pass"])
 @pytest.mark.parametrize(("spec", "old", "new"), MUTANTS[::2])
 def test_mutated_modules(spec, old, new):
     module, model = module_of(spec, ((old, new),)), model_of(spec)
@@ -99,7 +100,7 @@ def random_specs(first, count):
 FIRSTS = [0, *(value for name, value in vars(declarations).items() if name.startswith("WITH_"))]
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.parametrize("first", [0, declarations.WITH_DATA, declarations.WITH_SYSTEMS])
 def test_random_specs(first):
     assert random_specs(first, 4)
@@ -111,6 +112,7 @@ def test_many_random_specs(first):
     assert random_specs(first + 100, 40)
 
 
+@pytest.mark.slow
 def test_a_step_does_not_evaluate_everything_again():
     module, monitor = module_of(PAXOS), Continuing(model_of(PAXOS), 0)
     cluster = make_cluster(module, PAXOS_SIZES)

@@ -33,6 +33,7 @@ def violations(module: Any, seeds: int = 20) -> list[str]:
     return [f"{violation.kind}: {violation.detail}" for violation in monitor.violations]
 
 
+@pytest.mark.slow
 def test_every_step_is_a_step_of_the_model() -> None:
     assert violations(module_of(SPEC)) == []
 
@@ -54,6 +55,7 @@ def test_wrong_arithmetic_is_a_mismatch(old: str, new: str, detail: str) -> None
     assert detail in found
 
 
+@pytest.mark.ci
 def test_integers_shrink_with_the_values_computed_from_them() -> None:
     module: Any = module_of(TWICE)
     paid = Deliver("b2", "b1", module.Paid(2**64))
@@ -72,6 +74,7 @@ def test_integers_shrink_with_the_values_computed_from_them() -> None:
     assert shrunk.minimal
 
 
+@pytest.mark.ci
 def test_a_threshold_is_found_and_shrunk_to_its_boundary(tmp_path: Path) -> None:
     spec = tmp_path / "threshold.accord"
     spec.write_text(
@@ -88,6 +91,7 @@ def test_a_threshold_is_found_and_shrunk_to_its_boundary(tmp_path: Path) -> None
     assert reproduced.shrunk.schedule.steps == (Request("n1", module.Set(54322)),)
 
 
+@pytest.mark.slow
 def test_a_byzantine_node_forges_integers_that_nobody_sent(tmp_path: Path) -> None:
     spec = tmp_path / "credulous.accord"
     spec.write_text(
@@ -104,7 +108,7 @@ def test_a_byzantine_node_forges_integers_that_nobody_sent(tmp_path: Path) -> No
     assert (found.violation.kind, found.violation.name) == ("property", "small")
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_hypothesis_finds_a_duplicate_credit() -> None:
     module = module_of(TWICE)
     machine = protocol_machine(module, make_cluster(module, {"Branch": 2}), model_of(TWICE))
@@ -113,6 +117,8 @@ def test_hypothesis_finds_a_duplicate_credit() -> None:
         run_state_machine_as_test(machine, settings=options)
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_the_maximum_of_an_empty_set_is_a_failed_assertion(tmp_path: Path) -> None:
     spec = tmp_path / "empty.accord"
     spec.write_text(

@@ -51,12 +51,14 @@ def fewest_digits() -> Iterator[None]:
     sys.set_int_max_str_digits(before)
 
 
+@pytest.mark.slow
 def test_the_table_tells_integers_from_counters() -> None:
     assert isinstance(Types(M).answers()["price"], IntegerShape)
     assert Types(M).has_integers()
     assert not Types(module_of(PAXOS)).has_integers()
 
 
+@pytest.mark.ci
 @given(integers(MESSAGE_BITS))
 def test_round_trips(number: int) -> None:
     message = keys(number)

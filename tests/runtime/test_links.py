@@ -49,6 +49,7 @@ def traffic(seed):
     return sent, delivered
 
 
+@pytest.mark.ci
 def test_each_link_suffers_exactly_the_faults_that_it_allows():
     seen = defaultdict(set)
     for seed in range(6):
@@ -89,6 +90,7 @@ def test_an_ignored_message_is_consumed_and_a_crash_leaves_the_link_alone():
     assert result.nodes["n2"].last == 2
 
 
+@pytest.mark.ci
 def test_a_counterexample_with_a_skipped_message_replays_on_the_code():
     model = model_of(SPEC)
     options = ExploreOptions(sizes={"Node": 1, "link": 2}, seconds=60)

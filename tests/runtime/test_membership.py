@@ -20,6 +20,7 @@ def test_nodes_are_called_after_their_role() -> None:
     assert nodes(module, cluster)["a2"] == "Acceptor"
 
 
+@pytest.mark.slow
 def test_a_single_role_has_one_node() -> None:
     module = module_of(TWO_PHASE_COMMIT)
     assert make_cluster(module).coordinator == ("c1",)

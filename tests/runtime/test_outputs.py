@@ -2,6 +2,7 @@
 
 from pathlib import Path
 
+import pytest
 from accordant.conformance import Monitor
 from accordant_runtime.membership import make_cluster
 from accordant_runtime.simulation.simulator import simulate
@@ -12,6 +13,8 @@ SPEC = Path(__file__).parents[1] / "cluster" / "outbox.accord"
 SEEDS = range(40)
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_what_is_handled_is_told() -> None:
     module, monitor = module_of(SPEC), Monitor(model_of(SPEC))
     cluster = make_cluster(module)
@@ -27,6 +30,7 @@ def test_what_is_handled_is_told() -> None:
     assert torn
 
 
+@pytest.mark.ci
 def test_an_output_that_is_not_stored_is_missed_and_that_is_found() -> None:
     module, monitor = module_of(SPEC), Monitor(model_of(SPEC))
     cluster = make_cluster(module)

@@ -38,6 +38,7 @@ def state(code: Any) -> dict[str, object]:
     return {name: getattr(code, attribute) for name, attribute in code.VARIABLES.items()}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("spec", [PAXOS, TWO_PHASE_COMMIT])
 def test_a_recorded_run_replays_to_the_same_states(spec: Path) -> None:
     module = module_of(spec)

@@ -14,6 +14,7 @@ from tests.runtime.building import ALL_CONSTRUCTS, PAXOS, TWO_PHASE_COMMIT, modu
 EXAMPLE = (Path(__file__).parent / "agreement.json").read_text()
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("spec", [PAXOS, TWO_PHASE_COMMIT, ALL_CONSTRUCTS])
 def test_a_recorded_schedule_reads_back(spec: Path) -> None:
     module = module_of(spec)

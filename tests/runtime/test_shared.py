@@ -26,6 +26,7 @@ def test_the_defaults_meet_the_assumptions():
     assert (cluster.founders, cluster.leader, cluster.patience) == ({"n1", "n2", "n3"}, (), 5)
 
 
+@pytest.mark.ci
 def test_drawn_constants_vary_within_the_assumptions_and_survive_json():
     clusters = [
         draw_cluster(M, make_cluster(M), {}, Random(seed), M.SHARED_CONSTANTS)[0]
@@ -95,6 +96,7 @@ def test_seeds_and_model_checking_find_the_constants_that_break_a_property(tmp_p
         assert [violation.name for violation in monitor.violations] == ["founders_lead"]
 
 
+@pytest.mark.ci
 def test_unknown_nodes_and_broken_assumptions_are_refused():
     for shared in {"founders": {"x"}}, {"leader": ["x"]}, {"peers": {("x", M.Shard.LEFT): []}}:
         with pytest.raises(ClusterError, match="names 'x', which is not a node of Node"):

@@ -41,6 +41,7 @@ def run(name: str, seed: int, **options: Any) -> tuple[Module, Run]:
     return module, simulate(module, cluster_of(module), seed, **{"steps": 400, **options})
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", SPECS)
 def test_a_seed_decides_everything(name: str) -> None:
     module, first = run(name, 7, record=True)
@@ -105,6 +106,7 @@ print(digest(lines(module, run)))
 """
 
 
+@pytest.mark.ci
 def test_another_process_with_other_hashes_runs_the_same() -> None:
     path = module_path(TWO_PHASE_COMMIT)
     module, here = run("two_phase_commit", 11, record=True)
@@ -165,6 +167,7 @@ def test_partitions_and_duplicates_are_recorded() -> None:
     assert {Partitioned, Duplicated, Lost} <= kinds
 
 
+@pytest.mark.ci
 def test_a_crash_keeps_what_is_durable_and_loses_the_rest() -> None:
     """Every restarted acceptor has what it wrote before, every learner no votes."""
     module, result = run("paxos", 5, faults=Faults(crash_interval=50), steps=3000, record=True)

@@ -18,6 +18,8 @@ from tests.runtime.building import (
     module_of,
 )
 
+pytestmark = pytest.mark.slow
+
 FIXED = settings(
     derandomize=True,
     database=None,
@@ -28,7 +30,6 @@ FIXED = settings(
 )
 
 
-@pytest.mark.ci
 @pytest.mark.parametrize(("spec", "sizes"), [(PAXOS, PAXOS_SIZES), (TWO_PHASE_COMMIT, {})])
 def test_every_chosen_step_is_one_of_the_model(spec: Path, sizes: dict[str, int]) -> None:
     module = module_of(spec)
@@ -36,7 +37,6 @@ def test_every_chosen_step_is_one_of_the_model(spec: Path, sizes: dict[str, int]
     run_state_machine_as_test(machine, settings=FIXED)
 
 
-@pytest.mark.ci
 def test_a_protocol_with_every_construct() -> None:
     module = module_of(ALL_CONSTRUCTS)
     cluster = make_cluster(module, {"f": 1, "spare": 1})
@@ -45,7 +45,6 @@ def test_a_protocol_with_every_construct() -> None:
     run_state_machine_as_test(machine, settings=FIXED)
 
 
-@pytest.mark.slow
 def test_a_mutant_is_found_and_shrunk() -> None:
     module = module_of(PAXOS, [("ballot > self.promised", "ballot >= self.promised")])
     cluster = make_cluster(module, {"Proposer": 1, "Acceptor": 1, "Learner": 1})

@@ -63,6 +63,7 @@ def call(target: dict[int, Any], number: int, key: int, value: Any) -> Any:
 STEPS = st.lists(st.tuples(st.integers(0, 13), KEYS, st.integers(0, 3), st.booleans()))
 
 
+@pytest.mark.slow
 @settings(derandomize=True, deadline=None)
 @given(st.dictionaries(KEYS, st.integers(0, 3)), STEPS)
 def test_it_is_a_dict_and_notes_every_change(
@@ -81,6 +82,7 @@ def test_it_is_a_dict_and_notes_every_change(
             before = dict(twin)
 
 
+@pytest.mark.ci
 @settings(derandomize=True, deadline=None)
 @given(st.dictionaries(KEYS, st.frozensets(st.integers(0, 3))), STEPS, st.randoms())
 def test_values_that_change_are_noted_when_they_are_given_out(
@@ -114,6 +116,7 @@ def _few(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 @pytest.mark.ci
+@pytest.mark.slow(but=["spec8-changes8"])
 @pytest.mark.usefixtures("_few")
 @pytest.mark.parametrize(
     ("spec", "changes"),
@@ -156,6 +159,7 @@ def raft_node(many: int) -> tuple[Monitor, Tracker, Any]:
     return monitor, Tracker(monitor._abstraction, many), next(iter(code.values()))
 
 
+@pytest.mark.ci
 def test_a_change_in_two_places_at_once_is_found_by_comparing_everything() -> None:
     """Code that breaks the rule that its values lie in one place."""
     _, tracker, code = raft_node(2)
@@ -181,6 +185,7 @@ def test_a_change_in_two_places_at_once_is_found_by_comparing_everything() -> No
     assert not found.values
 
 
+@pytest.mark.slow
 def test_one_map_in_two_variables_stays_one() -> None:
     _, tracker, code = raft_node(1)
     code.acks = code.confirms = {(code.term, 1): {code.id}}

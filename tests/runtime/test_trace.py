@@ -69,6 +69,8 @@ def checked(directory: Path, spec: Path, options: TraceOptions | None = None) ->
     return check_trace(module, model_of(spec), recording, options)
 
 
+@pytest.mark.ci
+@pytest.mark.slow(but=["map_reduce-1"])
 @pytest.mark.parametrize("batch", [1, 4])
 @pytest.mark.parametrize(
     "spec",
@@ -92,6 +94,7 @@ def test_what_the_code_does_is_the_model_s(tmp_path: Path, spec: Path, batch: in
     assert verdict.lives == len(trace_files(tmp_path)) + restarts
 
 
+@pytest.mark.slow
 def test_a_trace_with_whole_sets_of_records_conforms(tmp_path: Path) -> None:
     """Older modules wrote the whole set at each change."""
     spec = SPECS / "previous/multi_paxos_1.accord"
@@ -130,6 +133,7 @@ MUTANTS = [
 ]
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(("spec", "old", "new", "action", "differs"), MUTANTS)
 def test_a_step_of_broken_code_is_found_and_explained(
     tmp_path: Path, spec: Path, old: str, new: str, action: str, differs: bool
@@ -148,6 +152,7 @@ def test_a_step_of_broken_code_is_found_and_explained(
     assert line["step"]["step"] == "deliver"
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(("spec", "old", "new", "action", "differs"), MUTANTS)
 def test_and_so_it_is_beside_the_code_that_ran(
     tmp_path: Path, spec: Path, old: str, new: str, action: str, differs: bool
@@ -186,6 +191,7 @@ def test_volatile_state_that_went_another_way_shows_in_what_it_leads_to(tmp_path
     assert verdict.nearest.action.name == "Proposer.on_promise"
 
 
+@pytest.mark.slow
 def test_a_property_of_a_wrong_protocol_fails(tmp_path: Path) -> None:
     spec = SPECS / "flawed" / "two_phase_commit_majority.accord"
     traced(tmp_path, spec, seed=2, steps=400)
@@ -197,7 +203,7 @@ def test_a_property_of_a_wrong_protocol_fails(tmp_path: Path) -> None:
     assert isinstance(checked(tmp_path, spec, TraceOptions(0)), Conforms)
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_without_properties_no_ghost_is_needed(tmp_path: Path) -> None:
     spec = SPECS / "raft.accord"
     model = model_of(spec)
@@ -250,6 +256,7 @@ def test_a_message_that_nobody_sent(tmp_path: Path) -> None:
     assert verdict.place.line == at + 1
 
 
+@pytest.mark.ci
 def test_a_reply_before_the_disk(tmp_path: Path) -> None:
     """What a step sent was received, and the step was lost with its node."""
     paths = traced(tmp_path, PAXOS)
@@ -304,6 +311,8 @@ def test_a_store_that_lost_commits(tmp_path: Path) -> None:
     assert f"{done} commits completed, but {done - 1} were recovered" in verdict.detail
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 @pytest.mark.parametrize("life", [0, 1, 2])
 def test_a_life_that_was_not_recorded(tmp_path: Path, life: int) -> None:
     """Nobody knows what became of the node in it, nor what it has sent."""
@@ -318,6 +327,8 @@ def test_a_life_that_was_not_recorded(tmp_path: Path, life: int) -> None:
     assert (verdict.place.path, verdict.place.line) == (path, begins[life] + 1)
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_a_step_before_what_was_not_recorded_is_checked(tmp_path: Path) -> None:
     weaker = ("ballot > self.promised", "ballot >= self.promised")
     paths = traced(tmp_path, PAXOS, (weaker,), seed=5, steps=400)

@@ -62,6 +62,7 @@ def edit(files, select, change):
     pytest.fail("the run has no such steps")
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("properties", [0, 1])
 @pytest.mark.parametrize("spec", [TIMERS, SYSTEMS], ids=lambda spec: spec.stem)
 def test_a_correct_run_conforms(tmp_path, spec, properties):
@@ -79,6 +80,7 @@ def drop(lines, first, _):
     del lines[first]
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("message", "change", "words"),
     [
@@ -111,6 +113,7 @@ def test_the_model_itself_refuses_a_gap_on_a_fifo_link():
     assert "fifo link from n1 cannot deliver" in monitor.violations[0].detail
 
 
+@pytest.mark.ci
 def test_a_timer_that_fires_early_deviates(tmp_path):
     def early(lines, first, _):
         arms = [i for i in range(first) if '"arm"' in json.dumps(lines[i].get("effects"))]

@@ -61,12 +61,8 @@ def with_lists(entry: Any) -> Any:
     return entry
 
 
-@pytest.mark.slow_cases("*")
-@pytest.mark.default_cases(
-    "specs/flawed/raft_install_cuts.accord",
-    "specs/flawed/raft_stale_read.accord",
-    "specs/tutorial/textbook_raft.accord",
-)
+@pytest.mark.ci
+@pytest.mark.slow(but=["tests/emit/specs/data.accord", "tests/emit/specs/nesting.accord"])
 @pytest.mark.parametrize("spec", SPECS)
 def test_the_table_agrees_with_the_annotations(spec: str) -> None:
     module = loaded(spec)

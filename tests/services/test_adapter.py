@@ -101,6 +101,7 @@ def test_a_factory_gets_the_name_and_a_plain_method_gets_payloads_in_a_thread() 
     assert seen == [("w7", {"a": 1}, False), "closed"]
 
 
+@pytest.mark.ci
 def test_a_result_is_packed_and_may_name_any_node() -> None:
     async def claim():
         return {"order": 1}, 2
@@ -124,6 +125,7 @@ def test_a_result_is_packed_and_may_name_any_node() -> None:
         called(place, "lambda", "k", True, **on)
 
 
+@pytest.mark.ci
 def test_an_adapter_sees_the_classes_of_its_own_copy_of_the_module() -> None:
     class Database:
         enqueue = any_due = claim = lookup = dead_letters = retry = purge_one = print
@@ -202,6 +204,7 @@ def test_a_wrong_adapter_stops_the_start(place, message) -> None:
     assert SECRET not in "".join(traceback.format_exception(raised.value))
 
 
+@pytest.mark.ci
 def test_the_generated_interface_has_typed_methods_and_yields_to_the_specs_names() -> None:
     interface = owners().OwnersAdapter_
     assert interface._is_protocol
@@ -215,6 +218,7 @@ def test_the_generated_interface_has_typed_methods_and_yields_to_the_specs_names
     assert not hasattr(interface, "unused")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "member",
     ["x = print()", "async def f(self, x=print()): pass", "def __init_subclass__(cls): pass"],

@@ -62,7 +62,8 @@ def stock(modules, monkeypatch):
     return check
 
 
-@pytest.mark.ci_cases("Process*", "NoTransaction-*", "Unseen*", "Missing*")
+@pytest.mark.ci
+@pytest.mark.slow(but=["Missing*"])
 @pytest.mark.parametrize(
     ("name", "kinds"),
     [
@@ -149,8 +150,9 @@ def redis_port(tmp_path, monkeypatch):
             server.kill()
 
 
+@pytest.mark.ci
+@pytest.mark.slow(but=["BlindGivesBack-*"])
 @pytest.mark.skipif(REDIS_SERVER is None, reason="needs redis-server")
-@pytest.mark.ci_cases("Blind-*", "BlindGivesBack-*", "LooksBeforeRetry-*")
 @pytest.mark.parametrize(
     ("name", "status"),
     [
@@ -186,6 +188,7 @@ def test_a_repeated_write_undoes_a_later_one(modules, redis_port):
 
 @pytest.mark.skipif(REDIS_SERVER is None, reason="needs redis-server")
 @pytest.mark.ci
+@pytest.mark.slow(but=["detour"])
 @pytest.mark.parametrize(
     ("spec", "service", "wrong", "right"),
     [
@@ -229,6 +232,7 @@ def test_bytes_are_named_after_several_looks(modules, redis_port):
     assert "(bytes), where the calls had 'seat-" in result.text
 
 
+@pytest.mark.ci
 def test_a_stopped_server_is_named():
     with socket.socket() as stopped:
         stopped.bind(("127.0.0.1", 0))
@@ -237,7 +241,7 @@ def test_a_stopped_server_is_named():
             payments("python:never:imported", relay=address)
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_stopped_default_server_is_named(modules, monkeypatch):
     monkeypatch.syspath_prepend(modules)
     with socket.socket() as stopped:
@@ -327,7 +331,7 @@ def test_a_withheld_reply_reaches_the_adapters_timeout(provider):
     assert "ends charge -> Refused" in result.text
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_pass_says_what_was_not_tried(provider):
     last = payments(f"{HOME}.payments_http:Right").text.splitlines()[-1]
     assert f"faults and held calls (add --relay {provider.removeprefix('http://')})" in last
@@ -376,7 +380,7 @@ def test_tls_verifies_the_servers_own_name(tmp_path, monkeypatch):
         assert payments(f"{HOME}.payments_http:LooksAfterError", relay=url).status == "violation"
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_ctrl_c_ends_the_callers_and_what_they_have_started(provider, tmp_path):
     arguments = "check-adapter", job_queue.__file__, "Payments", f"{HOME}.payments_http:Hangs"
     command = python("accordant.command.main", *arguments, "--call-timeout", "600")
@@ -401,7 +405,7 @@ def test_ctrl_c_ends_the_callers_and_what_they_have_started(provider, tmp_path):
     wait_until(lambda: all(map(has_ended, started)))
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_process_that_dies_is_reported(provider):
     with pytest.raises(accordant.UsageError, match="a process of callers has ended by itself"):
         payments(f"{HOME}.payments_http:Crashes")
@@ -416,6 +420,7 @@ def test_a_bad_address_is_refused_without_its_password(relay):
     assert "hunter2" not in result.err
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("name", ["race99-hold-reply1", "race1", "fault1-hold-reply1", "x"])
 def test_an_unknown_schedule_is_refused(name, provider):
     with pytest.raises(accordant.UsageError, match="no such schedule"):

@@ -125,6 +125,7 @@ def check(text, adapter, **options):
 
 
 @pytest.mark.ci
+@pytest.mark.slow(only=["shared"])
 @pytest.mark.parametrize("text", [SEPARATE, SHARED], ids=["separate", "shared"])
 def test_the_check_begins_from_existing_rows(text):
     adapter = InMemory(declared(text))
@@ -167,6 +168,7 @@ def test_values_that_come_again_are_no_violation():
     assert result.ok, result.text
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("state", "message"),
     [
@@ -183,6 +185,7 @@ def test_a_state_of_the_wrong_type_is_refused(state, message):
     assert "hunter2" not in str(refusal.value)
 
 
+@pytest.mark.ci
 def test_a_state_that_can_no_longer_be_read_is_no_pass():
     def shown(variables):
         if variables["seen"]:
@@ -200,6 +203,7 @@ def test_first_may_choose_any_of_the_least(answer, is_legal):
     assert (check_calls(declared(QUEUE), calls) is None) == is_legal
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("best", "ranks"),
     [("max", (2, 2, 1)), ("min", (1, 1, 2))],
@@ -235,6 +239,7 @@ def test_cut_calls_may_all_land_late_unless_their_connections_have_ended(is_sett
     assert (finding is not None) == is_settled
 
 
+@pytest.mark.ci
 def test_bytes_in_place_of_text_are_named():
     def shown(variables):
         return variables | {"seen": {key.encode() for key in variables["seen"]}}
@@ -244,6 +249,7 @@ def test_bytes_in_place_of_text_are_named():
     assert "outputs" not in result.text
 
 
+@pytest.mark.ci
 def test_a_schedule_that_depends_on_chance_says_so():
     class Racy(InMemory):
         async def refill(self, key, amount):

@@ -64,6 +64,7 @@ def test_a_node_without_any_database_warns(old, capsys):
     assert [entry["service"] for entry in logged(capsys, WARNING)] == ["Payments"]
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("option", ["versions", "submissions"])
 def test_a_shared_database_refuses_an_unrelated_version(option, old, unrelated, tmp_path, capsys):
     database = {option: f"sqlite:///{tmp_path}/shared.db"}
@@ -91,6 +92,7 @@ def test_postgresql_admits_what_the_proof_of_an_upgrade_allows(old, tmp_path):
         started(rolling, versions=url)
 
 
+@pytest.mark.ci
 def test_a_service_that_the_role_does_not_call_has_the_record(old, unrelated, tmp_path, capsys):
     notes = {"Notes": f"sqlite:///{tmp_path}/notes.db"}
     with start(old, role="Clerk", services=notes):
@@ -100,12 +102,14 @@ def test_a_service_that_the_role_does_not_call_has_the_record(old, unrelated, tm
         started(unrelated, notes)
 
 
+@pytest.mark.ci
 def test_a_service_that_the_role_does_not_call_is_not_created(old, tmp_path, capsys):
     started(old, {"Notes": f"sqlite:///{tmp_path}/notes.db"})
     assert not (tmp_path / "notes.db").exists()
     assert len(logged(capsys, WARNING)) == 1
 
 
+@pytest.mark.ci
 def test_a_service_that_the_role_does_not_call_is_not_upgraded(old, tmp_path):
     notes = {"Notes": f"sqlite:///{tmp_path}/notes.db"}
     with start(old, role="Clerk", services=notes):
@@ -115,6 +119,7 @@ def test_a_service_that_the_role_does_not_call_is_not_upgraded(old, tmp_path):
         pass
 
 
+@pytest.mark.ci
 def test_a_node_does_not_wait_long_for_that_service(old, tmp_path, monkeypatch, capsys):
     monkeypatch.setattr(adapter_versions, "_PATIENCE", 0.05)
     notes = {"Notes": f"sqlite:///{tmp_path}/notes.db"}
@@ -127,6 +132,7 @@ def test_a_node_does_not_wait_long_for_that_service(old, tmp_path, monkeypatch, 
     assert "did not answer" in entry["reason"]
 
 
+@pytest.mark.ci
 def test_other_constants_are_not_another_version(tmp_path):
     module = build(
         tmp_path, "limited", PAY.replace("opaque Order", "opaque Order\nconst most: int")
@@ -144,6 +150,7 @@ def test_other_constants_are_not_another_version(tmp_path):
                 pass
 
 
+@pytest.mark.ci
 def test_the_database_of_submissions_may_refuse_the_record(old, tmp_path, monkeypatch, capsys):
     def refuse(*_):
         raise Failure("permission denied for schema public")
@@ -153,12 +160,14 @@ def test_the_database_of_submissions_may_refuse_the_record(old, tmp_path, monkey
     assert len(logged(capsys, WARNING)) == 1
 
 
+@pytest.mark.ci
 def test_a_node_without_access_to_that_service_starts_and_warns(old, tmp_path, capsys):
     (tmp_path / "notes.db").write_text("no database")
     started(old, {"Notes": f"sqlite:///{tmp_path}/notes.db"})
     assert len(logged(capsys, WARNING)) == 1
 
 
+@pytest.mark.ci
 def test_a_database_that_cannot_have_the_record_is_refused(old, tmp_path):
     (tmp_path / "versions.db").write_text("no database")
     with pytest.raises(AccordantError, match="could not be recorded"):

@@ -169,6 +169,7 @@ def test_postgresql_is_audited_in_a_session_that_cannot_write(tmp_path):
     assert "at Db.count[b]" in audit(path, Db=url).text
 
 
+@pytest.mark.ci
 def test_many_offences_are_counted_and_few_are_shown(tmp_path):
     path, service, url = counted(tmp_path)
     for number in range(7):
@@ -184,6 +185,7 @@ def test_verify_lists_the_assumption_that_an_audit_replaces(tmp_path):
     assert "Db begins in its initial state, or with rows that pass `accordant audit`" in result.text
 
 
+@pytest.mark.ci
 def test_a_module_stands_for_its_spec_while_that_is_unchanged(tmp_path):
     path, _, url = counted(tmp_path)
     built = build(tmp_path, "spec", COUNTING)
@@ -195,6 +197,7 @@ def test_a_module_stands_for_its_spec_while_that_is_unchanged(tmp_path):
         audit(path, Db=url)
 
 
+@pytest.mark.ci
 def test_a_spec_that_is_not_proved_never_passes(tmp_path):
     path, _, url = counted(tmp_path, COUNTING.replace(">= 0", "<= 1"))
     result = audit(path, Db=url)
@@ -202,6 +205,7 @@ def test_a_spec_that_is_not_proved_never_passes(tmp_path):
     assert "the spec is not proved" in result.text
 
 
+@pytest.mark.ci
 def test_an_audit_in_which_nothing_could_fail_says_so(tmp_path):
     path, _, url = counted(tmp_path)
     sql(url, "DELETE FROM counting__db__count")
@@ -219,6 +223,7 @@ def test_a_clause_that_runs_out_of_time_is_unknown(tmp_path, monkeypatch):
     assert (result.exit_code, "raise --timeout" in reason(result, "positive")) == (3, True)
 
 
+@pytest.mark.ci
 def test_a_failure_that_earlier_outputs_may_explain_is_unknown(tmp_path):
     text = COUNTING.replace("+= 1\n", "+= 1\n        output Added(key)\n")
     text += "safety reported: forall k: Key: Db.count[k] > 0 implies output Added(k)\n"
@@ -230,6 +235,7 @@ def test_a_failure_that_earlier_outputs_may_explain_is_unknown(tmp_path):
     assert "`output Added`" in reason(result, "reported")
 
 
+@pytest.mark.ci
 def test_the_durable_variables_of_nodes_are_not_assumed_to_be_empty(tmp_path):
     text = COUNTING.replace("role Web:\n", "role Web:\n    durable done: set Key\n")
     text = text.replace("await Db.add(key)\n", "await Db.add(key)\n        done += key\n")
@@ -240,6 +246,7 @@ def test_the_durable_variables_of_nodes_are_not_assumed_to_be_empty(tmp_path):
     assert "`Web.done`, which was not read; the audit reads only" in reason(result, "kept")
 
 
+@pytest.mark.ci
 def test_a_stored_time_is_compared_with_the_present(tmp_path):
     text = COUNTING.replace("opaque Key", "clocks drift 1 percent\nopaque Key")
     text = text.replace("+= 1", ":= now").replace(">= 0", "<= Db.now")
@@ -250,6 +257,7 @@ def test_a_stored_time_is_compared_with_the_present(tmp_path):
     assert audit(path, Db=url).status == "unknown"
 
 
+@pytest.mark.ci
 def test_several_services_must_all_be_read_and_stand_still(tmp_path, monkeypatch):
     path = spec(tmp_path, COPYING)
     first, second = (declared(module(path), name) for name in ("First", "Second"))
@@ -274,6 +282,7 @@ def test_several_services_must_all_be_read_and_stand_still(tmp_path, monkeypatch
     assert audit(path, **urls).status == "violation"
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("groups", ["enum Group: East, West", "opaque Group"])
 def test_groups_that_were_not_read_are_not_taken_as_empty_in_silence(groups, tmp_path):
     text = COUNTING.replace("opaque Key", f"opaque Key\n{groups}")
@@ -293,6 +302,7 @@ def test_groups_that_were_not_read_are_not_taken_as_empty_in_silence(groups, tmp
     assert "violated\n    at Db.count[East][b]" in audit(path, Db={"East": url}).text
 
 
+@pytest.mark.ci
 def test_a_bucket_has_the_keys_that_no_place_stores(tmp_path):
     path = spec(tmp_path, FILING)
     url = f"file:{tmp_path}/bucket"
@@ -301,7 +311,7 @@ def test_a_bucket_has_the_keys_that_no_place_stores(tmp_path):
     assert (result.status, result.properties["listed"]) == ("holds", "holds"), result.text
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_the_starter_passes_with_its_tasks_outputs_and_counter(tmp_path):
     path = spec(tmp_path, (Path(library.__file__).parent / "starters/jobs.accord").read_text())
     urls = {name: f"sqlite:///{tmp_path}/{name}.db" for name in ("Database", "Payments")}
@@ -351,6 +361,7 @@ def adapter(state, outputs=None):
     return SimpleNamespace(**methods)
 
 
+@pytest.mark.ci
 def test_an_adapter_is_read_with_its_outputs(tmp_path):
     text = COUNTING.replace("+= 1\n", "+= 1\n        output Added(key)\n")
     text += "safety reported: forall k: Key: Db.count[k] > 0 implies output Added(k)\n"
@@ -378,6 +389,7 @@ def test_an_adapter_that_cannot_be_read_does_not_pass(tmp_path):
         audit(path, Db=adapter(None))
 
 
+@pytest.mark.ci
 def test_constants_are_recorded_or_given_and_never_guessed(tmp_path):
     text = COUNTING.replace("opaque Key", "opaque Key\nconst most: int\nassume natural: most >= 0")
     text = text.replace("count[key] += 1", "if count[key] < most: count[key] += 1")
@@ -413,12 +425,14 @@ safety settled: forall k: Key: k in Db.paid implies k not in Db.due
 """
 
 
+@pytest.mark.ci
 def test_two_spellings_of_a_value_are_one_key(tmp_path):
     place = adapter(lambda: {"paid": {Decimal("1.0")}, "due": {Decimal("1.00"), Decimal(2)}})
     result = audit(spec(tmp_path, PAYING), Db=place)
     assert "violated\n    at Db.paid[1.0], Db.due[1.0]\n\n" in result.text
 
 
+@pytest.mark.ci
 def test_equal_keys_that_a_service_stores_apart_do_not_pass(tmp_path):
     path, service, url = counted(tmp_path, PAYING)
     plant(service, url, "paid", (pack(Decimal("1.0")),), True)

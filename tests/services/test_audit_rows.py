@@ -21,6 +21,8 @@ from tests.services.test_audit import COUNTING, PAYING, adapter, audit, counted,
 from tests.services.test_databases import call, declared
 from tests.services.test_mapping import reflected, together
 
+pytestmark = pytest.mark.ci
+
 shared_proofs = test_audit.shared_proofs
 url = test_mapping.url
 
@@ -48,6 +50,8 @@ def ledger(url, *rows):
     return reflected(url, create, *inserts)["entries"]
 
 
+@pytest.mark.regression(only=["sqlite"])
+@pytest.mark.slow(but=["sqlite"])
 def test_a_row_without_a_key_is_not_skipped_in_silence(url, tmp_path):
     path = spec(tmp_path, POSITIVE)
     table = ledger(url)
@@ -65,6 +69,7 @@ def test_a_row_without_a_key_is_not_skipped_in_silence(url, tmp_path):
     assert "the rows of entries with NULL in ref are no part of `entries`" in result.text
 
 
+@pytest.mark.regression
 def test_a_sum_does_not_begin_on_rows_without_a_key(url):
     table = ledger(url, "(NULL, 'ann', -5)")
     service = service_in(built(SUMMING))
@@ -118,6 +123,8 @@ REMEMBERING = (
 )
 
 
+@pytest.mark.regression(only=["never crashes", "recovers"])
+@pytest.mark.slow(only=["stops"])
 @pytest.mark.parametrize(
     ("role", "after_a_crash"),
     [("role Web never crashes", "unknown"), ("role Web stops", "unknown"), ("role Web", "holds")],
@@ -134,6 +141,7 @@ def test_what_a_restart_keeps_is_not_taken_as_empty(role, after_a_crash, tmp_pat
     assert ("as after a crash" in result.text) == (after_a_crash == "holds")
 
 
+@pytest.mark.regression
 def test_a_timer_that_a_pause_keeps_is_not_taken_as_stopped(tmp_path):
     text = COUNTING.replace("opaque Key", "clocks drift 1 percent\nopaque Key")
     text = text.replace("role Web:\n", "role Web:\n    timer Later(key: Key) after 10\n")
@@ -175,6 +183,8 @@ def club(url, directory):
     return path, service, f'"{table_names(service, prefixed=True).indexes}"'
 
 
+@pytest.mark.regression(only=["sqlite"])
+@pytest.mark.slow(but=["sqlite"])
 def test_rows_that_operations_would_read_differently_are_refused(url, tmp_path):
     path, _, indexes = club(url, tmp_path)
     last = "WHERE key = '2'"
@@ -223,7 +233,7 @@ def test_what_nodes_read_correctly_still_passes(tmp_path):
     assert audit(path, Db=url).status == "holds"
 
 
-@pytest.mark.ci
+@pytest.mark.regression
 def test_ids_that_sort_by_a_language_are_refused(tmp_path):
     path = spec(tmp_path, COUNTING)
     url = shared().database()
@@ -238,6 +248,7 @@ def test_ids_that_sort_by_a_language_are_refused(tmp_path):
         audit(path, Db=url)
 
 
+@pytest.mark.regression
 def test_a_key_that_calls_would_spell_differently_is_refused(tmp_path):
     path, service, url = counted(tmp_path, PAYING)
     compared = Compared(service.module, ["Db"])
@@ -252,6 +263,7 @@ def test_a_key_that_calls_would_spell_differently_is_refused(tmp_path):
         sql(url, f"DELETE FROM paying__db WHERE id = 'spelling {name}'")
 
 
+@pytest.mark.regression
 def test_own_tables_beside_mapped_ones_are_checked(tmp_path):
     url = f"sqlite:///{tmp_path}/app.db"
     text = CLUB.replace("Db", "Store").replace("    log:", "    open: set Key\n    log:")

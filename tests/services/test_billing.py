@@ -15,6 +15,8 @@ from tests.servers.postgresql import shared
 from tests.services.test_change_deployments import modules
 from tests.services.test_databases import sql
 
+pytestmark = pytest.mark.slow
+
 SPECS = [ROOT / "benchmarks" / "rounds" / f"billing{suffix}.accord" for suffix in ("", "_2", "_3")]
 SECONDS = 3000
 PRICE = 500
@@ -105,7 +107,6 @@ def deploy(paths, directory):
     assert stages == {"first": "Credited", "second": "Refunded"}
 
 
-@pytest.mark.slow
 def test_the_first_version_is_confirmed_and_validated(tmp_path):
     built = accordant.build(SPECS[0], output=tmp_path, timeout=SECONDS, jobs=1, cache=False)
     assert built.exit_code == 0, built.text
@@ -114,7 +115,6 @@ def test_the_first_version_is_confirmed_and_validated(tmp_path):
     assert "Validated: yes" in header
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("version", [2, 3])
 def test_each_upgrade_is_proved(version, proofs):
     *earlier, spec = SPECS[:version]
@@ -124,7 +124,6 @@ def test_each_upgrade_is_proved(version, proofs):
     assert result.data["upgrade"]["stop"]["status"] == "proved"
 
 
-@pytest.mark.slow
 def test_three_versions_are_deployed_over_the_same_data(tmp_path):
     """The modules say that they are proved, as the test above shows."""
     built = modules(tmp_path, *(spec.read_text() for spec in SPECS), proved="stop")

@@ -149,6 +149,7 @@ def samples(module, name: str) -> tuple[list, list]:
 
 
 @pytest.mark.ci
+@pytest.mark.slow(only=["Numbers"])
 @pytest.mark.parametrize("name", ["Numbers", "Ballots", "Blobs", "Records"])
 def test_names_are_safe_and_equal_for_equal_keys(module, name):
     format_, (keys, values) = Format(declared(module, name)), samples(module, name)
@@ -235,8 +236,7 @@ def compare(module, name: str, url: str, calls: int, monkeypatch) -> None:
     assert getattr(opened.state().code, "keys", None) == getattr(code, "keys", None)
 
 
-@pytest.mark.ci_cases("*-Numbers")
-@pytest.mark.slow_cases("*-Ballots", "*-Blobs", "*-Records")
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["Numbers", "Ballots", "Blobs", "Records"])
 def test_random_calls_agree_with_the_generated_code(module, name, url, monkeypatch):
     compare(module, name, url, 60 if name == "Numbers" else 100, monkeypatch)
@@ -292,6 +292,7 @@ asyncio.run(count())
 
 
 @pytest.mark.ci
+@pytest.mark.slow(only=["s3"])
 def test_processes_count_through_pauses_and_kills(module, path, url):
     opened, random, won = Opened(module, "Cells", url), Random(1), []
     opened("put", 0, 0)
@@ -518,7 +519,7 @@ def test_a_doubtful_call_is_unknown_and_sent_once(module, s3, monkeypatch):
         assert opened.objects() == {0: "a", 1: "b"}
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_tag_is_the_content_whatever_the_etag(module, s3):
     encrypted, between = s3.server.new_bucket(encrypted=True), []
 
@@ -612,6 +613,7 @@ DISORDERS = {
 }
 
 
+@pytest.mark.regression
 @pytest.mark.ci
 @pytest.mark.parametrize("disorder", DISORDERS)
 def test_a_store_that_lists_out_of_order_is_refused(module, s3, monkeypatch, disorder):
@@ -622,6 +624,7 @@ def test_a_store_that_lists_out_of_order_is_refused(module, s3, monkeypatch, dis
     assert Opened(module, "Cells", s3.url()).objects() == {}
 
 
+@pytest.mark.regression
 @pytest.mark.ci
 def test_a_faulty_listing_gives_no_wrong_answer(module, s3, monkeypatch):
     opened = Opened(module, "Cells", s3.url())
@@ -687,7 +690,7 @@ def test_calls_resume_after_a_restart_of_the_server(s3):
     assert opened("get", 0) == fence
 
 
-@pytest.mark.slow
+@pytest.mark.ci
 def test_a_cancelled_call_holds_up_nothing(s3):
     arrived, released, holding = threading.Event(), threading.Event(), []
 
@@ -749,6 +752,7 @@ def test_an_endpoint_may_have_a_path(monkeypatch):
 
 
 @pytest.mark.ci
+@pytest.mark.slow(only=["s3"])
 def test_a_place_keeps_to_its_service_and_instance(url, tmp_path):
     assert "no state" in refusal(bucket_log, "Log", url, instance="lost")
     assert not (tmp_path / "store").exists()
@@ -792,6 +796,8 @@ def test_updates_of_the_identity_are_atomic(url):
     assert after == before | {"founding": before["founding"] | {"other": "x", "one": "x"}}
 
 
+@pytest.mark.regression(only=["directory"])
+@pytest.mark.slow(only=["s3"])
 @pytest.mark.ci
 def test_a_restored_store_is_noticed_once(module, url, monkeypatch):
     def stop(reason):
@@ -863,7 +869,7 @@ def versions(tmp_path_factory):
     return modules
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_an_upgrade_keeps_the_old_version_out(versions, tmp_path, monkeypatch):
     slept = []  # time passes only while somebody waits
     clock = SimpleNamespace(sleep=slept.append, monotonic=lambda: sum(slept))

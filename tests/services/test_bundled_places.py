@@ -12,7 +12,8 @@ from tests.services.test_databases import call, declared
 MODULES = {"Table": table_commit, "Database": job_queue, "Payments": job_queue, "Log": bucket_log}
 
 
-@pytest.mark.ci_cases("sqlite-*")
+@pytest.mark.ci
+@pytest.mark.slow(but=["postgresql-Payments"])
 @pytest.mark.parametrize("service", MODULES)
 @pytest.mark.parametrize("database", ["sqlite", "postgresql"])
 def test_a_database(database, service, accordant_adapter, tmp_path) -> None:
@@ -34,7 +35,7 @@ def test_a_place_that_a_node_has_only_opened_is_refused(scheme, tmp_path) -> Non
         accordant.check_adapter(bucket_log, "Log", url, rounds=1)
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_directory(accordant_adapter, tmp_path) -> None:
     accordant_adapter(bucket_log, "Log", f"file:{tmp_path}", rounds=10)
 

@@ -92,6 +92,7 @@ def order(cents, status="Placed", **more):
     return {"status": status, "cents": cents, "gift": {"Card": {"worth": 2}}, **more}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", PLACES)
 def test_each_version_runs_its_own_operation(kind, tmp_path):
     versions = modules(tmp_path, ORDERS, changes.OTHER_FEE)
@@ -110,7 +111,9 @@ def test_each_version_runs_its_own_operation(kind, tmp_path):
     on_place(kind, tmp_path, versions, test)
 
 
-@pytest.mark.parametrize("kind", PLACES)
+@pytest.mark.ci
+@pytest.mark.slow(but=["case-raft"])
+@pytest.mark.parametrize("kind", ["sqlite", "postgresql", "raft"])
 @pytest.mark.parametrize(
     ("name", "before", "after"),
     [
@@ -143,6 +146,7 @@ def test_a_type_grows_and_the_old_version_never_misreads(kind, name, before, aft
     on_place(kind, tmp_path, versions, test)
 
 
+@pytest.mark.slow
 def test_a_row_that_is_only_read_ahead_does_not_stop_an_old_node(tmp_path):
     text = edited(ORDERS, ("= orders[id]\n", "= orders[id] if id in wanted else none\n"))
     text = edited(text, ("    total: int\n", "    total: int\n    wanted: set Id\n"))
@@ -161,6 +165,7 @@ def test_a_row_that_is_only_read_ahead_does_not_stop_an_old_node(tmp_path):
     on_place("sqlite", tmp_path, versions, test)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", PLACES_IN_CI)
 def test_a_row_keeps_the_default_with_which_its_field_was_added(kind, tmp_path):
     third = edited(
@@ -185,7 +190,9 @@ def test_a_row_keeps_the_default_with_which_its_field_was_added(kind, tmp_path):
     on_place(kind, tmp_path, versions, test)
 
 
-@pytest.mark.parametrize("kind", ["directory", pytest.param("s3", marks=pytest.mark.ci), *PLACES])
+@pytest.mark.ci
+@pytest.mark.slow(only=["directory", "s3"])
+@pytest.mark.parametrize("kind", ["directory", "s3", *PLACES])
 def test_the_keys_and_values_of_a_bucket_grow(kind, tmp_path, monkeypatch, request):
     monkeypatch.setattr(bucket, "LEASE", 0.01)
     versions = modules(tmp_path, changes.BUCKET, changes.GROWN_BUCKET)
@@ -212,6 +219,7 @@ def test_the_keys_and_values_of_a_bucket_grow(kind, tmp_path, monkeypatch, reque
     on_place(kind, tmp_path, versions, test, request)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", PLACES)
 def test_a_migration_converts_the_state_once(kind, tmp_path):
     versions = modules(tmp_path, ORDERS, changes.MIGRATION, proved="stop")
@@ -228,6 +236,7 @@ def test_a_migration_converts_the_state_once(kind, tmp_path):
     on_place(kind, tmp_path, versions, test)
 
 
+@pytest.mark.slow(but=["sqlite"])
 @pytest.mark.parametrize("kind", PLACES_IN_CI)
 def test_a_migration_that_fails_leaves_the_old_state(kind, tmp_path):
     text = edited(
@@ -263,6 +272,7 @@ def test_a_migration_that_is_interrupted_after_its_writes_leaves_the_old_state(t
     on_place("sqlite", tmp_path, versions, test)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", PLACES_IN_CI)
 def test_a_migration_back_to_the_code_of_an_admitted_version_runs(kind, tmp_path):
     first, second = modules(tmp_path, ORDERS, changes.OTHER_FEE)
@@ -278,7 +288,7 @@ def test_a_migration_back_to_the_code_of_an_admitted_version_runs(kind, tmp_path
     on_place(kind, tmp_path, (second, third), test)
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_only_a_changed_type_is_recorded_in_the_identity(tmp_path):
     third = edited(changes.UNUSED_MEMBER, ("FEE = 1", "FEE = 10"))
     stored, recorded = None, []
@@ -290,6 +300,7 @@ def test_only_a_changed_type_is_recorded_in_the_identity(tmp_path):
     assert (entry["proved"], entry["services"]["proved"]) == (None, "rolling")
 
 
+@pytest.mark.regression
 @pytest.mark.ci
 def test_a_raft_server_refuses_a_module_with_another_default(tmp_path):
     old, new = modules(tmp_path, ORDERS, changes.UNUSED_FIELD)

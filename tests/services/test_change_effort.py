@@ -49,6 +49,7 @@ role N:
 """
 
 
+@pytest.mark.ci
 def test_the_lemma_about_old_rows_reads_the_table_once():
     system = composed("rolling", TICKETS, GROWN)
     about_rows = [one for one in system.lemmas if one.name.startswith("Box_orders")]
@@ -59,6 +60,7 @@ def test_the_lemma_about_old_rows_reads_the_table_once():
 
 
 @pytest.mark.ci
+@pytest.mark.slow(only=["list Inner-[[]Inner(true)]", "option Inner-some Inner(true)"])
 @pytest.mark.parametrize(
     ("type_", "value"),
     [
@@ -92,6 +94,7 @@ def test_a_changed_operation_gets_the_old_lemmas_before_any_search(monkeypatch):
     assert (found.proved, found.how) == (True, "by the invariants of both versions")
 
 
+@pytest.mark.ci
 def test_old_data_is_searched_before_the_slower_attempts_of_the_solver(monkeypatch):
     def quick_only(work, *, strategy, **options):
         assert strategy.effort == "normal"

@@ -58,6 +58,7 @@ def verify(tmp_path, old, new, *options):
     return run("verify", *paths, "--jobs", "1", *options)
 
 
+@pytest.mark.ci
 def test_each_version_runs_its_own_operation():
     """The old caller may pass anything, since its own version of the operation has the test."""
     new = edited(COUNT, ("if n > 0: total", "total"), ("Add(n):", "Add(n) when n > 0:"))
@@ -67,6 +68,7 @@ def test_each_version_runs_its_own_operation():
     assert is_proved(composed("rollback", COUNT, edited(COUNT, ("+= n", "+= 2 * n"))))
 
 
+@pytest.mark.slow
 def test_a_late_call_runs_the_old_code_after_a_stop():
     old = edited(COUNT, ("    operation", "    open: bool\n    operation"))
     new = edited(old, ("if n > 0: total += n", "open := true\n        total := 0"))
@@ -76,6 +78,7 @@ def test_a_late_call_runs_the_old_code_after_a_stop():
     assert (name, steps[-1]) == ("zero", "add_lands_old")
 
 
+@pytest.mark.slow
 def test_an_old_node_must_not_meet_a_new_member():
     unused = edited(LIGHT, ("Red, Green", "Red, Green, Blue"))
     assert is_proved(composed("rollback", LIGHT, unused))
@@ -105,6 +108,9 @@ def test_an_operation_changes_when_a_type_in_its_signature_grows(operation, call
 
 
 @pytest.mark.ci
+@pytest.mark.slow(
+    but=["*key in keys and others*", "*let one*", "clear others[[]k] where k in keys-True"]
+)
 @pytest.mark.parametrize(
     ("use", "meets"),
     [
@@ -138,6 +144,7 @@ def test_what_counts_as_meeting_a_value(use, meets):
     assert is_proved(composed("rolling", old, new)) != meets
 
 
+@pytest.mark.slow
 def test_a_migration_is_proved_and_ends_the_late_calls():
     new = edited(
         COUNT,
@@ -161,6 +168,7 @@ def test_a_later_version_does_not_skip_a_migration():
     assert violation(compose(old, new, "rolling", ["stop"]))[0] == "never_negative"
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("edit", "message", "advice"),
     [
@@ -190,6 +198,7 @@ def test_an_added_default_that_the_initial_value_lacks_has_advice_that_rolls():
     assert is_proved(composed("rolling", old, edited(new, ("to Row", "to Row = Row(0, 5)"))))
 
 
+@pytest.mark.ci
 def test_in_a_chain_no_call_lands_before_its_version_has_begun():
     second = edited(LIGHT, ("Red, Green", "Red, Green, Blue"), (":= Green", ":= Blue"))
     system = composed("stop", LIGHT, second, edited(second, (":= Blue", ":= Red")))
@@ -209,6 +218,7 @@ def test_the_lemmas_about_late_calls_last_from_a_rolling_upgrade_beyond_a_stop()
     assert {"positive_old_after_the_stop", "positive_old_old_after_the_stop"} <= names
 
 
+@pytest.mark.ci
 def test_a_migration_needs_a_new_version():
     new = edited(COUNT, ("    operation", "    on upgrade: total := 0\n    operation"))
     with pytest.raises(SpecError, match="would never run"):
@@ -223,6 +233,7 @@ def test_a_bucket_cannot_change_its_types():
         composed("stop", changes.BUCKET, edited(changes.BUCKET, ("size: int", "size: bool")))
 
 
+@pytest.mark.slow
 def test_a_change_is_refused_before_any_proof(tmp_path, monkeypatch):
     monkeypatch.setattr(pipeline, "report_on", lambda *_, **__: pytest.fail("a proof has begun"))
     result = verify(tmp_path, COUNT, edited(COUNT, ("total: int", "total: int = 1")))
@@ -231,7 +242,7 @@ def test_a_change_is_refused_before_any_proof(tmp_path, monkeypatch):
     assert (result.code, "needs a full stop" in result.err) == (2, True)
 
 
-@pytest.mark.ci_cases("0")
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(12))
 def test_random_changes_agree_with_the_engines_and_sqlite(seed):
     outcome = service_changes.examine(seed)
@@ -253,6 +264,7 @@ def test_the_code_of_both_versions_conforms(tmp_path, name, mode):
 
 
 @pytest.mark.ci
+@pytest.mark.slow(but=["old(total)-0"])
 @pytest.mark.parametrize(("value", "code"), [("old(total)", 0), ("0 - old(total)", 1)])
 def test_the_simulator_runs_a_migration_of_a_service(tmp_path, value, code, monkeypatch):
     monkeypatch.chdir(tmp_path)  # where the schedule of a violation is saved
@@ -265,6 +277,7 @@ def test_the_simulator_runs_a_migration_of_a_service(tmp_path, value, code, monk
     assert ("never_negative" in result.out) == bool(code)
 
 
+@pytest.mark.slow
 def test_the_old_invariants_cover_late_calls_after_a_stop():
     old = edited(COUNT, ("if n > 0: total", "total"), ("Add(n):", "Add(n) when n > 0:"))
     old += "invariant waiting: forall a: N: a.Add.awaits != none implies a.Add.n > 0\n"
@@ -274,7 +287,7 @@ def test_the_old_invariants_cover_late_calls_after_a_stop():
     assert is_proved(composed("stop", old, new, edited(old, ("+= n", "+= 3 * n"))))
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_refuted_upgrade_of_a_service_has_advice_that_works(tmp_path):
     bug = edited(COUNT, ("if n > 0: total", "total"))
     result = verify(tmp_path, bug, COUNT)
@@ -288,6 +301,8 @@ def test_a_refuted_upgrade_of_a_service_has_advice_that_works(tmp_path):
     assert upgrade.proved == "rolling"
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 @pytest.mark.parametrize("command", [("verify",), ("build", "--unproved")], ids=lambda c: c[0])
 def test_a_migration_of_a_role_needs_a_new_version(tmp_path, monkeypatch, command):
     monkeypatch.chdir(tmp_path)
@@ -304,6 +319,7 @@ def test_a_migration_of_a_role_needs_a_new_version(tmp_path, monkeypatch, comman
     assert module.SPEC_SHA256 not in module.UPGRADES
 
 
+@pytest.mark.ci
 def test_an_error_in_a_loop_of_a_migration_comes_before_any_proof(tmp_path, monkeypatch):
     monkeypatch.setattr(pipeline, "report_on", lambda *_, **__: pytest.fail("a proof has begun"))
     migration = (
@@ -341,6 +357,7 @@ def test_the_verdicts_pass_the_independent_checks(tmp_path, name, verdict):
     assert meets == (name in ("MEMBER", "CASE", "FIELD"))
 
 
+@pytest.mark.slow
 def test_the_lemma_on_old_rows_reads_each_row_once():
     system = composed("rolling", ORDERS, changes.UNUSED_FIELD)
     (lemma,) = (one for one in system.lemmas if one.name.startswith("Shop_orders_"))
@@ -348,6 +365,8 @@ def test_the_lemma_on_old_rows_reads_each_row_once():
     assert show_term(formula).count("Shop.orders(") == 1
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("update", "is_kept"),
     [("row.done := true", True), ("row := Row(true, 0)", False)],

@@ -128,6 +128,7 @@ class Table:
 
 
 @pytest.mark.ci
+@pytest.mark.slow(but=["0"])
 @pytest.mark.parametrize("seed", range(5))
 def test_a_put_that_tests_and_then_writes_is_caught(seed, accordant_adapter) -> None:
     accordant_adapter(bucket_log, "Log", partial(Store, {}, True), seed=seed, rounds=12)
@@ -139,6 +140,7 @@ def test_a_put_that_tests_and_then_writes_is_caught(seed, accordant_adapter) -> 
 
 
 @pytest.mark.ci
+@pytest.mark.slow(but=["1-0"])
 @pytest.mark.parametrize("faults", [0, 0.15])
 @pytest.mark.parametrize("seed", range(3))
 def test_a_key_with_the_workers_name_is_caught(seed, faults, accordant_adapter) -> None:
@@ -148,13 +150,13 @@ def test_a_key_with_the_workers_name_is_caught(seed, faults, accordant_adapter) 
         check(partial(Bank, {}, "{node}/{job}", faults))
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_service_with_picks_and_a_clock(accordant_adapter) -> None:
     assert "durations" in accordant_adapter(first_queue(), "Database", Queue(True), rounds=8).text
     assert accordant.check_adapter(first_queue(), "Database", Queue(False)).status == "violation"
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_versions_are_fed_back() -> None:
     assert accordant.check_adapter(table_commit, "Table", Table(), rounds=9).status == "violation"
 
@@ -165,6 +167,8 @@ def reason(*arguments, **options):
     return result.data["reason"]
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_a_run_that_shows_too_little_does_not_pass() -> None:
     class Blocking:
         async def charge(self, job):
@@ -192,6 +196,7 @@ def test_a_run_that_shows_too_little_does_not_pass() -> None:
     assert reason(bucket_log, "Log", partial(Store, {}, True), search=2) == "search"
 
 
+@pytest.mark.ci
 def test_data_of_an_earlier_run_is_no_violation() -> None:
     bucket, table = partial(Store, {}, True), Table()
     for _ in range(2):
@@ -233,6 +238,8 @@ class Idle:
         return []
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_an_effect_that_nothing_shows_is_not_passed_silently() -> None:
     silent, reading = (
         module_of(compile_source(Source("notes.accord", text)).protocol)
@@ -256,7 +263,7 @@ def test_the_user_can_make_the_opaque_values(accordant_adapter) -> None:
 right, wrong = partial(Bank, {}, "{job}", 0), partial(Bank, {}, "{node}{job}", 0)
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_the_command() -> None:
     command = partial(run, "check-adapter", job_queue.__file__, "--rounds", "3")
     passed = command("Payments", f"python:{__name__}:right")
@@ -317,6 +324,13 @@ def mixed():
     return Declaration(module, "S", make_cluster(module))
 
 
+@pytest.mark.ci
+@pytest.mark.slow(
+    only=[
+        "mint; ids_={'a'}; mint; ids_={'a'}-illegal",
+        "mint; mint; look=False; ids_={'a','b'}-legal",
+    ]
+)
 @pytest.mark.parametrize(
     ("history", "verdict"),
     [
@@ -375,7 +389,7 @@ def connect_to_provider(retries):
 """
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_the_manuals_adapter(accordant_adapter, monkeypatch, tmp_path) -> None:
     adapter, test = blocks("docs/backend/adapters.md", "python")
     (tmp_path / "shop").mkdir()
@@ -418,7 +432,7 @@ def faithful(module, service, seed):
     return SimpleNamespace(**methods, recorded_outputs=lambda: state.outputs)
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("module", "service"), [(table_commit, "Table"), (job_queue, "Payments"), (bucket_log, "Log")]
 )

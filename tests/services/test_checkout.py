@@ -20,6 +20,8 @@ from tests.services.test_change_deployments import modules
 from tests.services.test_databases import sql
 from tests.upgrade.verified import edited
 
+pytestmark = pytest.mark.slow
+
 SECONDS = 3000
 ORDERS = "checkout__shop__orders"
 LATER = {
@@ -139,7 +141,6 @@ def unchanging(order):
     return order["customer"], order["lines"], order["total"], order.get("postage", 0)
 
 
-@pytest.mark.ci
 def test_no_order_is_lost_through_three_deployments_under_kills(tmp_path):
     """A database would always pick `Approved`. The spec also allows this choice of outcomes."""
     pick = "pick outcome in Charge"
@@ -170,7 +171,6 @@ def deploy(paths, directory):
     assert {one.get("postage", 0) for one in orders.values()} == {0, 490}
 
 
-@pytest.mark.slow
 def test_a_wrong_deployment_is_refuted(tmp_path):
     """The search copes with a spec of this size. The guard is test_wrong_deployments.py."""
     old, new = written(tmp_path, checkout.FIRST, checkout.WRONG_SHIPPING)
@@ -180,7 +180,6 @@ def test_a_wrong_deployment_is_refuted(tmp_path):
     assert (result.status, upgrade["stop"]["reason"]) == ("refuted", "stock_conserved is violated")
 
 
-@pytest.mark.slow
 def test_the_migration_is_proved(tmp_path):
     """The prover copes with a spec of this size. test_change_deployments.py proves a chain."""
     old, new = written(tmp_path, checkout.POSTAGE, checkout.DEADLINES)

@@ -81,6 +81,8 @@ def copies(monkeypatch):
     return run
 
 
+@pytest.mark.ci
+@pytest.mark.slow(but=["alone"])
 @both
 def test_a_copied_file_is_refused_beside_originals(spec):
     create(spec)
@@ -94,6 +96,7 @@ def test_a_copied_file_is_refused_beside_originals(spec):
     refused(spec, **COPIES | {"b": FILES["b"]})
 
 
+@pytest.mark.ci
 def test_a_late_group_is_refused_if_it_is_a_copy():
     create()
     shutil.copytree("one", "two")
@@ -103,6 +106,7 @@ def test_a_late_group_is_refused_if_it_is_a_copy():
         assert client.add_group("Store", "b", url(FILES["b"]))
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("way", ["rename", "copy and delete", "link", "other machine"])
 def test_a_folder_moves_without_a_step(way, monkeypatch):
     create()
@@ -120,6 +124,8 @@ def test_a_folder_moves_without_a_step(way, monkeypatch):
     refused(WITH_DIRECTORY, **COPIES | {"directory": "three/directory"})
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_a_copy_with_the_inode_of_its_original_is_refused():
     create()
     Path("one/b.db").rename("copy.db")
@@ -128,6 +134,8 @@ def test_a_copy_with_the_inode_of_its_original_is_refused():
     opens(WITH_DIRECTORY, **FILES)
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_a_file_that_moves_alone_needs_confirm(copies):
     create()
     Path("one/b.db").rename("moved.db")
@@ -137,6 +145,8 @@ def test_a_file_that_moves_alone_needs_confirm(copies):
     opens(WITH_DIRECTORY, **moved)
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_a_copy_stays_one_until_it_is_confirmed(copies):
     create()
     shutil.copy("one/b.db", "copy.db")
@@ -157,6 +167,7 @@ def test_an_earlier_record_is_read():
     assert record.entry("Store.a", "i").original.address == Address("/s/a.db", machine="m")
 
 
+@pytest.mark.ci
 def test_the_originals_vouch_against_a_copy_from_before_the_record(monkeypatch):
     with monkeypatch.context() as earlier:
         earlier.setattr(records.Record, "updated", lambda self, news: self)
@@ -166,6 +177,8 @@ def test_the_originals_vouch_against_a_copy_from_before_the_record(monkeypatch):
     refused(WITH_DIRECTORY, **FILES | {"directory": COPIES["directory"]})
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_without_records_an_original_is_found_beside_its_partner(copies, monkeypatch):
     with monkeypatch.context() as earlier:
         earlier.setattr(records.Record, "updated", lambda self, news: self)
@@ -180,6 +193,7 @@ def test_without_records_an_original_is_found_beside_its_partner(copies, monkeyp
     refused(WITH_DIRECTORY, **mixed)
 
 
+@pytest.mark.ci
 def test_copies_are_detached_after_an_interruption_and_originals_never(copies, monkeypatch):
     create()
     shutil.copytree("one", "two")
@@ -207,6 +221,8 @@ def test_copies_are_detached_after_an_interruption_and_originals_never(copies, m
 # --- PostgreSQL ---
 
 
+@pytest.mark.ci
+@pytest.mark.slow(only=["dumped"])
 @pytest.mark.parametrize("copy", [dumped, from_template])
 def test_a_copied_database_is_refused_beside_originals(copy):
     server = postgresql.shared()
@@ -218,6 +234,7 @@ def test_a_copied_database_is_refused_beside_originals(copy):
         refused(WITH_DIRECTORY, **urls | {name: copy(original, server)})
 
 
+@pytest.mark.regression
 @pytest.mark.ci
 def test_a_read_only_login_makes_no_copy_the_original(copies, capsys):
     server = postgresql.shared()
@@ -277,6 +294,7 @@ def test_an_old_primary_is_refused_if_the_applications_library_chooses_it(librar
             assert opened(second) == ""
 
 
+@pytest.mark.regression
 @pytest.mark.ci
 def test_an_old_primary_is_refused_while_its_successor_is_down():
     with PostgreSQL() as first:

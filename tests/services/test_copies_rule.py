@@ -48,6 +48,7 @@ def is_refuted(text, folder):
     return verify(only_assertions(text), folder).data["status"] == "refuted"
 
 
+@pytest.mark.regression
 @pytest.mark.ci
 def test_the_rule_is_proved(tmp_path):
     result = verify(TEXT, tmp_path)
@@ -70,6 +71,8 @@ def test_each_assumption_is_needed(assumption, tmp_path):
     assert is_refuted(without(TEXT, ASSUMPTIONS[assumption]), tmp_path)
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_the_runtime_decides_as_the_spec_does():
     spec = module_of(compile_spec(PATH).protocol)
     world = spec.ROLES["World"]("World", spec.Cluster(world=("World",)))

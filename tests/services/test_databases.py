@@ -234,7 +234,7 @@ async def compare(service, url, random, calls, pool, monkeypatch):
     return len(writes)
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.parametrize("keys", ["abc", ODD_KEYS], ids=["few", "odd"])
 def test_calls_do_what_the_code_does_in_memory(url, keys, monkeypatch):
     assert asyncio.run(compare(variables(), url, Random(1), 700, Keys(keys), monkeypatch)) > 300
@@ -253,7 +253,7 @@ def test_so_do_long_runs_and_random_specs(tmp_path, monkeypatch):
     assert sum(map(bool, found)) >= 10
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_keys_are_equal_exactly_when_they_are_in_python(url):
     async def main():
         async with opened(variables(), url) as connection:
@@ -291,6 +291,7 @@ role Client:
 """
 
 
+@pytest.mark.ci
 def test_an_operation_no_longer_sees_a_stored_element_that_it_has_removed(tmp_path):
     service, url = of_text(MEMBERS), f"sqlite:///{tmp_path}/s.db"
     for key in "ab":
@@ -317,6 +318,7 @@ def test_an_operation_that_raises_leaves_nothing(url):
     asyncio.run(main())
 
 
+@pytest.mark.slow
 def test_tables_are_readable(url):
     jobs = load(ROOT / "generated" / "job_queue.py")
     service = declared(jobs, "Database")
@@ -327,6 +329,7 @@ def test_tables_are_readable(url):
     assert call(declared(jobs, "Payments"), url, "charge", "käse") in jobs.Outcome
 
 
+@pytest.mark.slow
 def test_names_of_tables_do_not_collide(url):
     owners = ("A", "Ab", "AB", "A_b", "ab", "A__b", "Sqlite", "SqliteA", "A" * 70, "A" * 71)
     names = [
@@ -344,6 +347,7 @@ def test_names_of_tables_do_not_collide(url):
 # --- cost ---
 
 
+@pytest.mark.slow
 def test_only_the_operations_that_build_names_scan(tmp_path, monkeypatch):
     service, url = variables(), f"sqlite:///{tmp_path}/s.db"
     scanned, scan, run = set(), Transaction.scan, Declaration.run
@@ -373,6 +377,7 @@ def test_only_the_operations_that_build_names_scan(tmp_path, monkeypatch):
     assert scanned == {(re.match(r"`Store\.(\w+)", note)[1], name) for _, name, _, note in notes}
 
 
+@pytest.mark.ci
 def test_build_prints_the_scans(tmp_path):
     spec = tmp_path / "tally.accord"
     text = COUNTER.replace("    left: bool", "    left: bool\n    seen: set int")
@@ -384,6 +389,7 @@ def test_build_prints_the_scans(tmp_path):
     assert "in memory" not in result.text
 
 
+@pytest.mark.slow
 def test_the_cost_of_a_call_does_not_grow_with_the_state(url):
     service, few = variables(), frozenset(range(5))
     points = {"add": (1,), "has": (2,), "bump": (3, 1), "cell": (1, 2), "join": (1, 2), "at": (2,)}
@@ -447,6 +453,7 @@ role Client:
 # --- several processes ---
 
 
+@pytest.mark.ci
 def test_ten_start_at_once_and_lose_no_update(url):
     async def main():
         connections = await asyncio.gather(*(opening(of_text(), url) for _ in range(10)))
@@ -482,6 +489,7 @@ def test_there_is_no_write_skew(earlier):
         asyncio.run(main())
 
 
+@pytest.mark.slow
 def test_now_never_decreases(url):
     """The second connection's clock is an hour behind, and the first call writes no variable."""
 
@@ -501,6 +509,7 @@ def test_now_never_decreases(url):
         asyncio.run(main())
 
 
+@pytest.mark.slow
 def test_a_locked_sqlite_file_makes_calls_unknown(tmp_path, monkeypatch):
     async def main():
         async with opened(of_text(), f"sqlite:///{tmp_path}/s.db") as connection:
@@ -636,6 +645,7 @@ def test_a_standby_is_refused():
 # --- whose state it is ---
 
 
+@pytest.mark.ci
 def test_a_wrong_sqlite_url_stops_the_start(tmp_path):
     (tmp_path / "text").write_text("no database" * 100)
     for place in ("sqlite://u:secret@host/a", "sqlite:///", "sqlite:///:memory:", "sqlite:///a?b"):
@@ -647,6 +657,7 @@ def test_a_wrong_sqlite_url_stops_the_start(tmp_path):
     assert [path.name for path in tmp_path.iterdir()] == ["text"]
 
 
+@pytest.mark.ci
 def test_other_state_is_refused(url):
     sized = COUNTER.replace("request Go", "parameter step: step > 0\nrequest Go", 1)
     sized = sized.replace("+= 1", "+= step")
@@ -731,7 +742,7 @@ def upgraded(*texts, proved="rolling"):
         return declared(load(path))
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_upgrades_admit_the_versions_that_the_proof_covers(url):
     first, second, third = COUNTER, having("a"), having("b")
 
@@ -764,7 +775,7 @@ def test_upgrades_admit_the_versions_that_the_proof_covers(url):
     asyncio.run(main())
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_third_version_keeps_the_first_out():
     texts = COUNTER, having("a"), having("b")
     stored = None
@@ -777,7 +788,7 @@ def test_a_third_version_keeps_the_first_out():
         admit(of_text(), stored, None)
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_failed_migration_changes_nothing(url):
     call(of_text(), url, "add")
     sql(url, "CREATE TABLE tally__store__a (other int)")
@@ -786,7 +797,7 @@ def test_a_failed_migration_changes_nothing(url):
     assert call(of_text(), url, "add") == 2
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_bucket_lists_what_a_version_without_next_key_has_stored(url):
     old = "protocol Log\ncounter Seq\nrequest Go(seq: Seq)\nservice Store: Bucket of Seq to int\n"
     old += "role Client:\n    async on request Go(seq):\n        await Store.put(seq, 1)\n"

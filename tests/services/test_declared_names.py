@@ -32,6 +32,7 @@ role Buyer:
 """
 
 
+@pytest.mark.slow
 def test_no_name_of_a_variable_collides_with_ours(url):  # noqa: F811
     names = NAMES.split()
     text = "protocol Names\nrequest Go\noutput Added\nservice Store:\n"
@@ -46,6 +47,7 @@ def test_no_name_of_a_variable_collides_with_ours(url):  # noqa: F811
     assert len(sql(url, """SELECT * FROM names__store___outputs WHERE key = '"Added"'""")) == 2
 
 
+@pytest.mark.ci
 def test_a_constant_belongs_at_the_top_level(tmp_path):
     async def take_twice(text, name, **constants):
         module, data = module_of(compile_text(text).protocol), tmp_path / name

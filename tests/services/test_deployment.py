@@ -21,6 +21,8 @@ from tests.features.live_upgrades.versions import build
 from tests.servers import postgresql
 from tests.servers.minio import s3  # noqa: F401
 
+pytestmark = pytest.mark.ci
+
 SERVICE = "service {0}:\n    n: int\n    operation add(): n += 1\n"
 ROLE = "role {0}:\n    async on request Go:\n{1}        output Done\n"
 
@@ -95,6 +97,7 @@ def refused(tmp_path):
     return check
 
 
+@pytest.mark.regression
 @pytest.mark.parametrize(("stored", "adapted"), ["AB", "BA"])
 def test_a_new_node_cannot_replace_an_adapter_by_a_stand_in(refused, stored, adapted):
     works("w1", "AB", **{stored: "db", adapted: Adapter()})
@@ -103,6 +106,7 @@ def test_a_new_node_cannot_replace_an_adapter_by_a_stand_in(refused, stored, ada
     works("w2", "AB", **{stored: "db", adapted: Adapter()})
 
 
+@pytest.mark.regression
 def test_staging_and_production_do_not_mix(refused):
     works("p", "AB", A="a1", B="b1")
     Path("a2.db").touch()
@@ -114,6 +118,7 @@ def test_staging_and_production_do_not_mix(refused):
     works("w", "AB", A="a2", B="b2")
 
 
+@pytest.mark.slow
 def test_roles_with_other_subsets_pass_the_record_on(refused):
     works("ab", "AB", A="a", B="b")
     works("bc", "BC", B="b", C="c")
@@ -123,6 +128,7 @@ def test_roles_with_other_subsets_pass_the_record_on(refused):
     works("ac", "AC", A="a", C="c")
 
 
+@pytest.mark.regression
 def test_a_node_that_does_not_call_an_adapter_still_records_it(refused):
     works("front", "A", A="a", B=Adapter())
     refused("--rebind B=adapter", "w", "AB", A="a", B="b")
@@ -182,6 +188,7 @@ def test_a_record_that_was_interrupted_is_completed(monkeypatch, refused, error)
     refused("used with the instance", "w2", "AB", A="other", B="b")
 
 
+@pytest.mark.slow
 def test_rebinding_from_the_stand_in_to_an_adapter(refused):
     works("w1", "AB", A="a", B="b")
     rebind = {"B": identity("b", "B")["instance"]}
@@ -206,6 +213,7 @@ def test_rebinding_from_the_stand_in_to_an_adapter(refused):
     refused("used with an adapter", "w3", "AB", rebind=rebind, A="a", B="b")
 
 
+@pytest.mark.slow
 def test_a_rebinding_is_logged_and_so_is_one_without_effect(capfd):
     works("w1", "AB", A="a", B="b")
     rebind = {"B": identity("b", "B")["instance"]}
@@ -231,6 +239,7 @@ def test_rebinding_reaches_a_record_that_was_passed_on(refused):
     works("ac", "AC", A="a", C="c")
 
 
+@pytest.mark.slow
 def test_an_upgrade_adds_and_removes_services_only_among_its_own(tmp_path, refused):
     def version(services):
         return spec(services).replace(f"Uses{services}", "Uses")
@@ -245,8 +254,7 @@ def test_an_upgrade_adds_and_removes_services_only_among_its_own(tmp_path, refus
     refused("used with the instance", "w2", "", last, A="a", C="other")
 
 
-@pytest.mark.ci_cases("directory")
-@pytest.mark.slow_cases("postgresql", "s3")
+@pytest.mark.slow
 @pytest.mark.parametrize("place", ["directory", "postgresql", "s3"])
 def test_every_place_keeps_the_record(request, place):
     def url(name):
@@ -271,6 +279,7 @@ def test_every_place_keeps_the_record(request, place):
         asyncio.run(open_("w3", ours))
 
 
+@pytest.mark.slow
 def test_the_command_stops_on_a_restored_service(tmp_path):
     def copy(source, target):
         with closing(sqlite3.connect(source)) as old, closing(sqlite3.connect(target)) as new:

@@ -16,6 +16,8 @@ from accordant_runtime.load import load
 from tests.servers.postgresql import PgBouncer, SynchronousPair, shared, wait_until
 from tests.services.test_torture import built, judge, more  # noqa: F401
 
+pytestmark = pytest.mark.ci
+
 
 @contextmanager
 def pgbouncer():
@@ -81,12 +83,11 @@ def run(one, data, place, *, nodes, kills, calls):
     assert not any("lacks a commit" in text for text in logs)
 
 
-@pytest.mark.ci
 def test_no_transfer_is_lost_when_a_standby_takes_over(built, tmp_path):  # noqa: F811
     run(built("bank_transfer"), tmp_path, standby, nodes=2, kills=1, calls=10)
 
 
-@pytest.mark.ci
+@pytest.mark.slow(but=["table_commit-pgbouncer"])
 @pytest.mark.parametrize(
     ("name", "place"),
     [("bucket_log", standby), ("job_queue", pgbouncer), ("table_commit", pgbouncer)],
@@ -96,7 +97,7 @@ def test_a_short_run_loses_nothing(built, tmp_path, name, place):  # noqa: F811
     run(built(name), tmp_path, place, nodes=nodes, kills=1, calls=10)
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "place"),
     [

@@ -88,14 +88,14 @@ def every_form():
     return compile_spec("tests/specs/groups.accord")
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_claim_about_each_group_is_proved(tmp_path):
     result = verified(CLAIMS + PROOF, tmp_path, details=True)
     assert result.status == "proved"
     assert re.search(r"take_answer.*\s+.*Store\[\w\]\.owner", result.text), result.text
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_groups_share_no_state(tmp_path):
     result = verified(ACROSS_GROUPS, tmp_path)
     assert result.status == "refuted"
@@ -104,6 +104,7 @@ def test_groups_share_no_state(tmp_path):
         assert f"Store[{group}].owner = some c" in result.text
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("text", "holds"), [(CLAIMS, True), (ACROSS_GROUPS, False)], ids=["within", "across"]
 )
@@ -115,6 +116,7 @@ def test_the_interpreter_keeps_the_groups_apart(text, holds):
 
 
 @pytest.mark.ci
+@pytest.mark.slow(but=["g-refuted"])
 @pytest.mark.parametrize(("cleared", "status"), [("East", "proved"), ("g", "refuted")])
 def test_clear_leaves_the_other_groups(cleared, status, tmp_path):
     text = CLEARING.replace("Store[East]", f"Store[{cleared}]")
@@ -138,6 +140,7 @@ def test_every_form_is_proved_and_validated(tmp_path):
     assert validation(text) == "validated"
 
 
+@pytest.mark.slow
 def test_searches_use_indexes_and_deleted_rows_are_not_stored():
     notes = [note.message for note in scans(every_form().protocol)]
     assert {note.split()[0] for note in notes} == {"`Store.drop`", "`Store.reset`"}
@@ -147,7 +150,7 @@ def test_searches_use_indexes_and_deleted_rows_are_not_stored():
     )
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_the_validator_checks_the_declaration_and_the_group(tmp_path):
     spec = tmp_path / "clearing.accord"
     spec.write_text(CLEARING)
@@ -195,14 +198,14 @@ def test_a_call_needs_its_group_everywhere(added):
     assert "Store has an instance for each group" in error_of(CLAIMS + added)
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_the_simulator_names_the_instances(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     Path("spec.accord").write_text(CLEARING.replace("Store[East]", "Store[g]"))
     assert "Store[West].rows[true] = 1" in accordant.simulate("spec.accord", jobs=1).text
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_separate_databases_answer_like_the_one_service_of_the_proof(tmp_path):
     text = every_form().source.text.replace("const home: Group", "").replace("= home", "= self")
     whole = Scanning(of_text(text))
@@ -252,7 +255,7 @@ def test_an_upgrade_that_no_proof_covers_is_refused(change):
         compose([compile_text(old)], compile_text(new), "stop")
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("test", "status"), [("owner is some", "safe to roll"), ("taken", "refuted")]
 )
@@ -274,6 +277,7 @@ def test_an_upgrade_changes_an_operation(test, status, tmp_path):
 # --- tools ---
 
 
+@pytest.mark.ci
 def test_the_formatter_knows_groups():
     text = every_form().source.text
     spaced = re.sub(r"Store\[(\w)\]\.", r"Store [ \1 ] . ", text).replace(" by ", "  by  ")
@@ -298,7 +302,7 @@ def test_completion(line, written, offered):
 # --- random specs ---
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", SEEDS)
 def test_the_engines_agree_on_a_random_spec(seed):
     outcome = examine(seed, ["code"], groups=True)
@@ -306,7 +310,7 @@ def test_the_engines_agree_on_a_random_spec(seed):
     assert "await S[" in outcome.text
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_random_service_is_the_same_when_it_is_imported():
     spec = spec_of_seed(SEEDS[0], Counter(), GroupSpec)
     user, library = as_import(spec.source.text)
@@ -314,7 +318,7 @@ def test_a_random_service_is_the_same_when_it_is_imported():
     assert spec_hash(imported.protocol) == spec_hash(spec.protocol)
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_random_execution_is_a_scenario(tmp_path):
     text = with_scenario(compile_text(CLEARING))
     assert re.search(r": Store\[\w+\]\.fill\(\) ", text)

@@ -8,7 +8,7 @@ from tests.command.running import run
 from tests.features.live_upgrades.versions import edited
 from tests.servers.postgresql import PostgreSQL
 
-pytestmark = pytest.mark.ci
+pytestmark = pytest.mark.slow
 
 FIRST = """\
 protocol Visits

@@ -91,6 +91,7 @@ def writer(module, data, store, **settings):
     return start(module, "w1", data=data, services={"Store": store}, log_level="error", **settings)
 
 
+@pytest.mark.slow
 def test_processes_come_and_go_without_a_cluster(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     commit = load(COMMIT)
@@ -106,6 +107,7 @@ def test_processes_come_and_go_without_a_cluster(tmp_path, monkeypatch):
     assert (tmp_path / "table.db").exists()
 
 
+@pytest.mark.slow
 def test_a_node_refuses_another_instance_of_its_service(tmp_path):
     async def open_(name, url):
         services = {"Table": f"sqlite:///{tmp_path / url}"}
@@ -121,6 +123,8 @@ def test_a_node_refuses_another_instance_of_its_service(tmp_path):
     assert not (tmp_path / "typo.db").exists()
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 @pytest.mark.parametrize(("directory", "wrong"), [(".", "tabel.db"), ("scripts", "table.db")])
 def test_a_wrong_path_gives_no_empty_service(tmp_path, monkeypatch, directory, wrong):
     commit = load(COMMIT)
@@ -141,6 +145,8 @@ def test_a_wrong_path_gives_no_empty_service(tmp_path, monkeypatch, directory, w
     assert publish("w3", wrong) == 0
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 @pytest.mark.parametrize("mode", ["delete", "wal"])
 def test_an_applications_file_keeps_its_journal_mode(tmp_path, mode):
     """Before SQLite 3.51.3, WAL mode can lose the commits of the application's own writers."""
@@ -156,6 +162,8 @@ def test_an_applications_file_keeps_its_journal_mode(tmp_path, mode):
             assert own.execute("PRAGMA journal_mode").fetchall() == [(mode,)]
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_a_forgotten_adapter_is_not_replaced_by_sqlite(tmp_path):
     async def open_(name, **services):
         async with start(built(COUNTER), name, data=tmp_path / name, services=services):
@@ -172,6 +180,7 @@ def test_a_forgotten_adapter_is_not_replaced_by_sqlite(tmp_path):
         asyncio.run(open_("w2", Store=Store()))
 
 
+@pytest.mark.ci
 def test_mistakes_in_the_services_of_start(tmp_path):
     async def open_(**settings):
         async with start(COMMIT, "w1", data=tmp_path / "w1", **settings):
@@ -183,6 +192,7 @@ def test_mistakes_in_the_services_of_start(tmp_path):
         asyncio.run(open_(services={"Table": None}))
 
 
+@pytest.mark.ci
 def test_a_url_in_the_place_of_a_name_is_not_shown(tmp_path):
     url, file = "postgresql://me:secret@/db", tmp_path / "cluster.toml"
 
@@ -235,6 +245,8 @@ class Marked:
         pass
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 @pytest.mark.parametrize("end", ["stop", "failure", "power loss"])
 def test_a_node_keeps_what_it_has_seen_and_reports_an_older_state(tmp_path, monkeypatch, end):
     module, data = built(COUNTER), tmp_path / "w1"
@@ -269,6 +281,7 @@ def test_a_node_keeps_what_it_has_seen_and_reports_an_older_state(tmp_path, monk
     asyncio.run(asyncio.wait_for(main(), 30))
 
 
+@pytest.mark.ci
 def test_a_call_leaves_after_its_writes_are_durable(tmp_path):
     module, seen = built(COUNTER), []
 
@@ -336,6 +349,7 @@ def test_a_call_fails_when_its_task_ends_without_the_output(tmp_path):
     asyncio.run(asyncio.wait_for(main(), 30))
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("role", "end", "pauses"),
     [
@@ -401,6 +415,8 @@ def test_a_cluster_file_names_the_services(tmp_path):
     assert (tmp_path / "ours.db").exists()
 
 
+@pytest.mark.ci
+@pytest.mark.slow(but=["*-should be a URL", "*address*"])
 @pytest.mark.parametrize(
     ("more", "message"),
     [
@@ -421,6 +437,7 @@ def test_a_wrong_cluster_file_stops_the_start(tmp_path, more, message):
     assert (result.code, message in result.err, "secret" in result.err) == (2, True, False)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("old", "new", "reason"),
     [
@@ -450,6 +467,7 @@ def test_a_role_that_depends_on_other_nodes_needs_a_cluster(tmp_path, old, new, 
         start(built(text.replace(old, new)), "w1", role="Writer", data=tmp_path)
 
 
+@pytest.mark.slow
 def test_so_does_a_role_whose_names_reach_such_a_node():
     last = "    last: option Writer\n    operation get(): option Writer = last\nrole Writer:"
     text = COUNTER.replace("role Writer:", last) + "role Other:\n    every 5: await Store.get()\n"
@@ -458,6 +476,8 @@ def test_so_does_a_role_whose_names_reach_such_a_node():
     assert "tells its name to the role Other" in reasons["Writer"]
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("more", "reason"),
     [
@@ -497,6 +517,7 @@ def test_a_service_refuses_a_second_cluster(tmp_path, more, reason):
     asyncio.run(main())
 
 
+@pytest.mark.slow
 def test_constants_without_a_cluster(tmp_path):
     text = COUNTER.replace("opaque Key", "opaque Key\nconst step: int")
     module = built(

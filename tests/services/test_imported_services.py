@@ -99,14 +99,14 @@ def test_a_specs_own_service_hides_an_imported_one():
     assert variables(re.sub("from lib.*", own, DIRECT)) == {"Locks.up": "bool"}
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_the_invariants_are_proved_for_each_instance(tmp_path):
     result = verified(INSTANCES, tmp_path)
     assert result.status == "proved"
     assert re.findall(r"(\w+)_listed +proved", result.text) == ["Files", "Rows"]
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_wrong_invariant_of_a_library_is_not_believed(tmp_path):
     Path("lib.accord").write_text(LIBRARY.replace("names += n", "pass"))
     result = verified(INSTANCES.replace("await Files.take(n, self)", "pass"), tmp_path)
@@ -175,6 +175,7 @@ def test_a_library_may_have_a_parameter_that_the_imported_code_does_not_use():
     compiled(INSTANCES + "parameter cap\n")
 
 
+@pytest.mark.ci
 def test_each_comment_quotes_the_line_that_it_names():
     user = INSTANCES + "        await Blobs.put(n, n)\nservice Blobs: Bucket of Name to Name\n"
     code = emit(compiled(user).protocol, spec_path="user.accord", proved=False)
@@ -189,6 +190,8 @@ def test_each_comment_quotes_the_line_that_it_names():
     assert re.search(r"# bucket.accord:\d+  operation put.*\n    def put_lands", code)
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 @pytest.mark.parametrize(
     "code",
     [
@@ -240,6 +243,7 @@ def test_the_editor_leads_to_the_library(text):
 # --- the bundled locks ---
 
 
+@pytest.mark.slow
 def test_the_bundled_locks_keep_their_hash():
     """A change to their code would be a new version of each spec that imports them."""
     assert spec_hash(compiled(PAYOUT).protocol).startswith("b1736765163fd1fd")

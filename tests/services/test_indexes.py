@@ -96,7 +96,7 @@ def batch_of(service, random, values):
     return [random_call(service, random, *values) for _ in range(random.choice((1, 1, 12)))]
 
 
-@pytest.mark.ci_cases("sqlite-plain", "postgresql-long")
+@pytest.mark.slow
 @pytest.mark.parametrize("values", VALUES)
 def test_indexed_calls_return_what_scans_do(url, values, monkeypatch):
     service = built()
@@ -125,7 +125,7 @@ SHARING = SEARCHES.replace(
 NEXT = SHARING.replace("by (rank[k], due[k])\n        if", "by (due[k], rank[k])\n        if")
 
 
-@pytest.mark.ci_cases("postgresql-kept", "sqlite-dropped", "sqlite-shared")
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("most_work", "newer", "sets"),
     [(10_000, NEXT, 2), (3, NEXT, None), (10_000, SHARING, 1)],
@@ -187,6 +187,7 @@ role Client:
 """
 
 
+@pytest.mark.ci
 def test_a_version_that_cannot_read_a_newer_row_never_answers_without_it(url):
     newer = SMALL.replace("Waiting, Done", "Waiting, Done, Held").replace(
         ":= some Waiting", ":= some Held"
@@ -207,6 +208,7 @@ def test_a_version_that_cannot_read_a_newer_row_never_answers_without_it(url):
     asyncio.run(main())
 
 
+@pytest.mark.slow
 def test_rows_that_are_written_by_hand_reach_the_indexes(url):
     table = "small__store__stage"
     everything = "DELETE FROM" if url.startswith("sqlite") else "TRUNCATE"
@@ -254,12 +256,15 @@ def load_both_sets(url):
         sql(url, text)
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_one_load_can_write_a_key_in_several_tables(url):
     assert call(of_text(TWO_SETS), url, "sizes") == (0, 0)
     load_both_sets(url)
     assert call(of_text(TWO_SETS), url, "sizes") == (1, 1)
 
 
+@pytest.mark.regression
 def test_no_key_that_is_written_by_hand_passes_for_other_work(url):
     call(of_text(SMALL), url, "put", "?build ")
     sql(url, "DELETE FROM small__store__stage")
@@ -330,7 +335,7 @@ def served(machine, service, name, arguments):
     return machine._serve(commands.Write(*head, encoded), b"", True)
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.parametrize("keys", ["abcdefghijkl", (1, 1.0, True, 2, "2", 10, ("a",))])
 def test_replicas_with_and_without_indexes_stay_equal(keys, monkeypatch):
     monkeypatch.setattr(counted_tree, "WIDEST", 3)
@@ -366,6 +371,7 @@ def test_on_raft_they_follow_the_writes_of_the_previous_version(monkeypatch):
         assert not observed.scanning
 
 
+@pytest.mark.ci
 def test_a_counted_tree_agrees_with_a_sorted_list(monkeypatch):
     monkeypatch.setattr(counted_tree, "WIDEST", 3)
     random = Random(5)
@@ -397,7 +403,7 @@ def test_positions_sort_as_their_values():
 # --- cost ---
 
 
-@pytest.mark.ci_cases("sqlite")
+@pytest.mark.slow
 def test_a_search_reads_few_of_many_rows(url, monkeypatch):
     service = built()
     scanned = set()
@@ -473,6 +479,7 @@ role Client:
 """
 
 
+@pytest.mark.slow
 def test_searches_follow_each_write_of_their_operation_once(tmp_path, monkeypatch):
     service = built(CHANGING)
     observed = Observed(monkeypatch)
@@ -496,6 +503,7 @@ def test_searches_follow_each_write_of_their_operation_once(tmp_path, monkeypatc
     assert next(computed) <= 2 * 30
 
 
+@pytest.mark.slow
 def test_a_bucket_lists_without_a_scan(url, monkeypatch):
     text = "protocol Log\ncounter Seq\nrequest Go(seq: Seq)\nservice Store: Bucket of Seq to int\n"
     text += "role Client:\n    async on request Go(seq):\n        await Store.put(seq, 1)\n"
@@ -550,13 +558,13 @@ def test_build_names_a_scan_and_the_form_that_avoids_it(body, advice):
     assert re.search(advice, note)
 
 
-@pytest.mark.slow
+@pytest.mark.ci
 def test_build_names_only_the_scans_that_remain():
     notes = [note for *_, note in scans(compile_text(SEARCHES).protocol)]
     assert {re.match(r"`Store\.(\w+)", note)[1] for note in notes} == {"reset", "urgent"}
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "text",
     [
@@ -569,6 +577,8 @@ def test_the_validator_confirms_code_with_searches(text):
     assert validation(text) == "validated"
 
 
+@pytest.mark.regression(but=["unchanged"])
+@pytest.mark.slow(only=["unchanged"])
 @pytest.mark.ci
 @pytest.mark.parametrize(
     ("old", "new", "status"),

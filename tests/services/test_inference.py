@@ -62,6 +62,7 @@ def test_so_do_those_about_keyed_tasks_and_unions():
     round_trip(KEYED)
 
 
+@pytest.mark.ci
 def test_atoms_use_the_syntax_of_formulas():
     text = "".join(said(model_of(KEYED)).values())
     assert "c.Submit.awaits[n]" in text
@@ -71,6 +72,7 @@ def test_atoms_use_the_syntax_of_formulas():
     assert "Client.Submit" not in text
 
 
+@pytest.mark.ci
 def test_which_values_are_used_is_derived_and_not_searched_for():
     model = model_of(KEYED)
     derived = [one.text for one in declarations(model, seeds(model, Deadline(None)))]
@@ -87,6 +89,7 @@ def test_an_answer_is_mentioned_only_once_it_has_come_and_is_never_negated():
     assert all(word.neg_cost >= NEVER for word, text in atoms.items() if "Publish." in text)
 
 
+@pytest.mark.ci
 def test_a_lease_that_safety_does_not_need_is_left_out():
     simple = next(simplifications(model_of(text_of("jobs")))).model
     assert simple.clocks is None

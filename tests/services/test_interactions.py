@@ -98,10 +98,13 @@ def status(text: str) -> str:
     return validate(module, spec.protocol, spec.model).status
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_no_code_is_copied_into_a_branch_that_tests_a_ghost() -> None:
     assert status(GHOST_BRANCH) == "validated"
 
 
+@pytest.mark.ci
 def test_a_variable_with_the_name_of_an_operation_is_shown(tmp_path: Path) -> None:
     (path := tmp_path / "lock.accord").write_text(LOCK)
     result = run("verify", path, "--no-infer", "--no-cache", "--jobs", "1")
@@ -109,10 +112,13 @@ def test_a_variable_with_the_name_of_an_operation_is_shown(tmp_path: Path) -> No
     assert "S.lock = true" in result.out
 
 
+@pytest.mark.ci
 def test_a_question_without_a_key_is_validated_where_others_can_have_one() -> None:
     assert status(COPIED_QUESTION) == "validated"
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_copies_of_a_question_with_other_arguments_share_no_answer() -> None:
     (role,) = compile_text(OTHER_ARGUMENTS).protocol.roles
     assert [keys["q"] for keys in answer_keys(role).values()] == ["q#1", "q#2"]

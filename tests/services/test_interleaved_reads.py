@@ -108,6 +108,7 @@ def reads_entries(text, _):
     return "ORDER BY key" in text
 
 
+@pytest.mark.regression
 @pytest.mark.parametrize(
     "change", [("finish", (1,)), ("add", (1, 2**60)), ("claim", ())], ids=lambda call: call[0]
 )
@@ -128,6 +129,7 @@ def test_a_search_does_not_miss_an_entry_that_left_after_its_time(change):
     with_two(TIMED, test)
 
 
+@pytest.mark.regression
 def test_a_count_is_not_changed_by_a_write_outside_its_range():
     def reads_counters(text, values):
         return text.startswith("SELECT id, key") and "#" in values[0][0]
@@ -141,6 +143,7 @@ def test_a_count_is_not_changed_by_a_write_outside_its_range():
     with_two(UNTIMED, test)
 
 
+@pytest.mark.regression
 def test_a_call_that_raises_in_a_state_that_never_existed_is_repeated():
     async def test(one, other):
         await one.call("add", (1, 7))
@@ -150,6 +153,7 @@ def test_a_call_that_raises_in_a_state_that_never_existed_is_repeated():
     with_two(UNTIMED, test)
 
 
+@pytest.mark.regression
 def test_a_row_is_not_taken_for_absent_because_a_guess_has_missed_it():
     def guesses(text, _):
         return "ANY (ARRAY" in text or ('__open"' in text and "ORDER BY id" in text)
@@ -171,6 +175,7 @@ def test_a_row_is_not_taken_for_absent_because_a_guess_has_missed_it():
     with_two(UNTIMED, test)
 
 
+@pytest.mark.regression
 def test_a_record_without_writes_precedes_the_commit_that_it_has_not_seen():
     async def test(one, other):
         def commits(text, _):

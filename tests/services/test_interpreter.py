@@ -81,6 +81,7 @@ def machine_of(name):
     return Machine(Spec(load(str(SPECS / f"{name}.accord"))))
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("name", ["commit", "jobs", "every_form"])
 def test_right_specs_are_not_violated(name):
     found = search(machine_of(name))
@@ -88,6 +89,7 @@ def test_right_specs_are_not_violated(name):
     assert found.steps > 100
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["commit_cleans_up", "commit_retries"])
 def test_flawed_specs_are_violated(name):
     assert "unknown Table.swap" in search(machine_of(name), work=300_000).violation.execution
@@ -98,6 +100,7 @@ def test_a_false_claim_is_violated(name):
     assert search(Machine(Spec(source(FAILS[name]))), work=400_000).violation is not None
 
 
+@pytest.mark.regression
 @pytest.mark.ci
 @pytest.mark.parametrize("name", HOLDS)
 def test_a_true_claim_is_proved_and_decided(name):
@@ -108,6 +111,7 @@ def test_a_true_claim_is_proved_and_decided(name):
 
 
 @pytest.mark.ci
+@pytest.mark.slow(but=["every is refused"])
 @pytest.mark.parametrize("name", FAILS)
 def test_a_counterexample_is_confirmed(name):
     result = interpret(*verified(FAILS[name]), work=5_000)
@@ -120,13 +124,14 @@ NEW = GO + "        await S.reset()\n        output Done(0)\n"
 NEW += "safety s: output Done(0) implies S.n = 0"
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("mode", ["stop", "rolling"])
 def test_a_call_of_the_old_version_lands_after_the_upgrade(mode):
     found = search(Upgrade(Spec(source(OLD)), Spec(source(NEW)), mode), work=400_000)
     assert "lands add" in found.violation.execution
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_the_counterexample_of_an_upgrade_is_replayed(tmp_path):
     old, new = tmp_path / "old.accord", tmp_path / "new.accord"
     old.write_text(source(OLD).text)

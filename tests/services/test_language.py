@@ -67,6 +67,7 @@ role R:
     assert spec_hash(own.protocol) == spec_hash(plain.protocol)  # calls count as their expansions
 
 
+@pytest.mark.slow
 def test_no_control_statement_leaves_the_checker():
     protocol = compile_file(SPECS / "every_form.accord").protocol
     assert not [node for node in checked.walk(protocol) if isinstance(node, checked.Control)]
@@ -98,6 +99,7 @@ def test_a_bucket_has_an_index_of_keys_only_if_it_is_listed():
         assert [v.name for v in roles[1].variables] == names
 
 
+@pytest.mark.ci
 def test_too_many_paths_are_refused():
     body = "        if mine > n:\n            if n > zero: return\n" * 14
     with pytest.raises(SpecError, match="too many paths"):

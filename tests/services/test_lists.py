@@ -47,11 +47,13 @@ def lists():
     return of_text(LISTS, "Table")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("keys", ["ab", ODD_KEYS[:3] + ODD_KEYS[-5:]], ids=["few", "odd"])
 def test_calls_do_what_the_code_does_in_memory(url, keys, monkeypatch):
     assert asyncio.run(compare(lists(), url, Random(1), 300, Keys(keys), monkeypatch)) > 200
 
 
+@pytest.mark.ci
 def test_a_call_reads_as_much_of_a_long_list_as_of_a_shorter_one(url):
     async def main():
         async with opened(lists(), url) as connection:
@@ -80,6 +82,7 @@ def test_a_call_reads_as_much_of_a_long_list_as_of_a_shorter_one(url):
     asyncio.run(main())
 
 
+@pytest.mark.ci
 def test_concurrent_appends_get_a_position_each(url):
     async def append(number):
         async with opened(lists(), url) as connection:
@@ -95,6 +98,7 @@ def test_concurrent_appends_get_a_position_each(url):
         assert [at + 1 for at, one in enumerate(stored) if one == -number] == own
 
 
+@pytest.mark.slow
 def test_a_missing_row_fails_the_calls_that_need_it(tmp_path):
     place = f"sqlite:///{tmp_path}/s.db"
     call(lists(), place, "extend", "a", (5, 6, 7))
@@ -156,6 +160,7 @@ def test_a_compared_transaction_is_repeated_if_what_it_has_read_of_a_list_change
     with_two(COMPARED, test)
 
 
+@pytest.mark.ci
 def test_raft_does_what_the_code_does_without_copying_a_list(tmp_path, monkeypatch):
     service = lists()
     monkeypatch.setattr(test_raft, "declared", lambda _: service)
@@ -251,7 +256,7 @@ def test_the_advice_fits_the_use_and_removes_the_note(written, advice, followed)
     assert followed is None or not notes_on(followed)
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_check_verify_and_the_editor_show_a_note_before_any_proof(tmp_path):
     spec = tmp_path / "work.accord"
     text = COUNTER.replace("    left: bool", "    left: bool\n    seen: set int")

@@ -177,11 +177,8 @@ def with_store(roles: str, claim: str) -> Model:
     return model_of(f"{STORE}{dedent(roles)}\n{claim}\n")
 
 
-HEAVY = [case for case in CASES if any(word in case for word in ("lock", "values", "key"))]
-
-
-@pytest.mark.default_cases(*(case for case in CASES if case not in HEAVY))
-@pytest.mark.ci_cases(*HEAVY)
+@pytest.mark.ci
+@pytest.mark.slow(but=["a call ends without the service", "a service may stop"])
 @pytest.mark.parametrize("case", CASES)
 def test_verdict(case: str) -> None:
     roles, claim, expected = CASES[case]
@@ -189,6 +186,7 @@ def test_verdict(case: str) -> None:
     assert isinstance(decided(with_store(roles, claim), **sizes), expected)
 
 
+@pytest.mark.slow
 def test_a_cycle_draws_values_that_were_never_used() -> None:
     found = decided(with_store(LOCKS, f"eventually p: {DONE}"))
     assert isinstance(found, Reachable)
@@ -202,7 +200,7 @@ def test_a_verdict_says_how_many_calls_are_delayed() -> None:
     assert found.instances[0].sizes == "1 W, 1 Token, up to 1 equal delayed call"
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["casskop", "effect", "jobs_insists"])
 @pytest.mark.parametrize(("version", "expected"), [("broken", Reachable), ("fixed", Possible)])
 def test_reported_bug(name: str, version: str, expected: type) -> None:

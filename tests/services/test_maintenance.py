@@ -87,6 +87,8 @@ def steps(monkeypatch):
 # --- names ---
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_all_tables_of_a_new_service_have_its_prefix(url):
     call(of_text(SHOP.replace("due", "dueAt")), url, "put", 9)
     assert len(tables(url)) > 5
@@ -94,6 +96,7 @@ def test_all_tables_of_a_new_service_have_its_prefix(url):
     assert identity_of(url, "shop__store")["format"] == 4
 
 
+@pytest.mark.slow
 def test_a_service_with_the_earlier_names_keeps_them(url, monkeypatch):
     with monkeypatch.context() as earlier:
         earlier.setattr(database, "with_format", lambda *a: replace(a[-1], format=3))
@@ -105,6 +108,7 @@ def test_a_service_with_the_earlier_names_keeps_them(url, monkeypatch):
     assert identity_of(url, "shop__store")["format"] == 3
 
 
+@pytest.mark.slow
 def test_a_running_node_follows_the_names_of_the_first_indexes(url):
     plain = edited(SHOP, ("size({id in open where due[id] > LATE and kind[id] = Plain})", "LATE"))
 
@@ -117,6 +121,7 @@ def test_a_running_node_follows_the_names_of_the_first_indexes(url):
     assert all(name.startswith("shop__store") for name in tables(url))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "edit",
     [
@@ -131,6 +136,8 @@ def test_the_name_of_indexes_has_all_that_their_entries_depend_on(edit):
     assert stored_name(of_text(edited(SHOP, edit))) != stored_name(of_text(SHOP))
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_indexes_follow_the_fields_of_a_record_that_no_variable_has(tmp_path):
     url = f"sqlite:///{tmp_path}/s.db"
     text = edited(
@@ -144,6 +151,7 @@ def test_indexes_follow_the_fields_of_a_record_that_no_variable_has(tmp_path):
     assert call(upgraded(text, swapped), url, "late") == 0
 
 
+@pytest.mark.ci
 def test_the_name_of_indexes_has_the_value_of_a_parameter():
     module = of_text(edited(SHOP, ("const LATE = 5", "parameter LATE: LATE > 0")), LATE=1).module
     assert stored_name(declared(module, LATE=1)) != stored_name(declared(module, LATE=2))
@@ -152,6 +160,7 @@ def test_the_name_of_indexes_has_the_value_of_a_parameter():
 # --- restores ---
 
 
+@pytest.mark.regression
 @pytest.mark.ci
 @pytest.mark.parametrize("running", [False, True], ids=["stopped", "running"])
 @pytest.mark.parametrize("dumped", ["variables", "indexes", "data"])
@@ -185,6 +194,8 @@ def test_a_restore_of_some_tables_is_noticed(dumped, running, tmp_path):
     assert events(logger).count("indexes must be built again") == 1
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_a_table_that_was_replaced_gets_its_triggers_and_indexes_again(url):
     call(of_text(SHOP), url, "put", 9)
     drop(url, "shop__store__open")
@@ -202,6 +213,8 @@ def test_tables_that_a_dump_has_left_out_are_made_again(url):
     assert call(of_text(SHOP), url, "late") == 1
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_each_restore_of_the_variables_into_an_sqlite_file_is_noticed(tmp_path):
     url = f"sqlite:///{tmp_path}/s.db"
     call(of_text(SHOP), url, "put", 9)
@@ -217,6 +230,8 @@ def test_each_restore_of_the_variables_into_an_sqlite_file_is_noticed(tmp_path):
 # --- the command ---
 
 
+@pytest.mark.ci
+@pytest.mark.slow(but=["sqlite"])
 def test_the_command_finds_wrong_indexes_and_rebuilds_them(url, tmp_path):
     module = build(tmp_path, "shop", SHOP)
     command = "indexes", module.__file__, "Store", url
@@ -241,6 +256,7 @@ def test_the_command_finds_wrong_indexes_and_rebuilds_them(url, tmp_path):
     assert "only a database" in run(*command[:-1], f"file:{tmp_path}").err
 
 
+@pytest.mark.ci
 def test_the_indexes_of_a_bucket_are_checked(tmp_path):
     text = "protocol Log\ncounter Seq\nrequest Go(seq: Seq)\nservice Store: Bucket of Seq to int\n"
     text += "role Client:\n    async on request Go(seq):\n        await Store.put(seq, 1)\n"
@@ -273,6 +289,7 @@ def test_the_command_accepts_every_kind_of_index(tmp_path):
 # --- deployments ---
 
 
+@pytest.mark.slow
 def test_a_version_with_the_same_indexes_builds_nothing(url, steps):
     async def main():
         async with opened(of_text(SHOP), url) as old:
@@ -289,6 +306,7 @@ def test_a_version_with_the_same_indexes_builds_nothing(url, steps):
     assert steps == []
 
 
+@pytest.mark.slow(only=["sqlite"])
 def test_an_old_version_builds_its_indexes_only_for_a_search(url, steps, monkeypatch):
     monkeypatch.setattr(index_upkeep, "MOST_WORK", 3)
     monkeypatch.delattr(Transaction, "scan")
@@ -309,6 +327,7 @@ def test_an_old_version_builds_its_indexes_only_for_a_search(url, steps, monkeyp
     asyncio.run(main())
 
 
+@pytest.mark.slow
 def test_the_rows_of_dropped_indexes_are_deleted_after_calls(url, monkeypatch):
     monkeypatch.setattr(index_upkeep, "_SWEPT_AT_ONCE", "2")
     new = upgraded(SHOP, OTHER_INDEX, proved="stop")
@@ -327,6 +346,7 @@ def test_the_rows_of_dropped_indexes_are_deleted_after_calls(url, monkeypatch):
     assert names() == {stored_name(new)}
 
 
+@pytest.mark.slow
 def test_calls_that_do_not_search_go_on_during_a_build(url, steps, monkeypatch):
     monkeypatch.setattr(index_rows, "WORK_AT_ONCE", 2)
     rows = ", ".join(f"('{n} ', '{n}', 'true')" for n in range(100, 140))
@@ -365,7 +385,7 @@ def test_a_start_that_changes_nothing_runs_beside_maintenance(monkeypatch):
         asyncio.run(main())
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_migration_outlasts_the_timeouts_and_other_starts_wait(tmp_path, monkeypatch):
     statements = "    doubled: bool\n    on upgrade:\n        for id in old(open): due[id] := 0\n"
     old = declared(build(tmp_path, "old", SHOP))

@@ -18,10 +18,12 @@ from tests.services.indexed import built
 from tests.services.test_databases import opened
 from tests.services.test_indexes import Observed
 
+pytestmark = pytest.mark.ci
+
 MAPPED = (ROOT / "tests/services/specs/mapped_searches.accord").read_text("utf-8")
 
 
-@pytest.mark.ci
+@pytest.mark.regression
 def test_sqlite_returns_what_the_interpreter_does(tmp_path, monkeypatch):
     service = built(MAPPED)
     machine = Machine(spec_of(compile_text(MAPPED)))
@@ -81,6 +83,7 @@ def simulated(seed=0):
     return [violation for violation in monitor.violations if violation.kind == "mismatch"]
 
 
+@pytest.mark.slow
 def test_the_simulator_searches_the_indexes_and_offers_a_pick_several_candidates(monkeypatch):
     find = Searcher.find
     found = []
@@ -96,6 +99,7 @@ def test_the_simulator_searches_the_indexes_and_offers_a_pick_several_candidates
     assert any(kind == "pick" and count > 1 for kind, count in found)
 
 
+@pytest.mark.regression
 def test_the_simulator_notices_a_search_that_is_wrong_only_with_its_index(monkeypatch):
     monkeypatch.setattr(searches, "_maps_elements", lambda _: False)
     assert simulated()

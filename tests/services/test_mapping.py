@@ -215,6 +215,7 @@ def test_a_deletion_that_would_cascade_to_a_variable_is_refused(url):
     assert re.search("`leave` removes from `open`.*change `stock`.*items.id", refusal(tables))
 
 
+@pytest.mark.ci
 def test_a_variable_stays_where_it_was_first_stored(url):
     found = reflected(url, ITEMS, "CREATE TABLE open (id text PRIMARY KEY)")
     stock = Rows(found["items"])
@@ -244,6 +245,7 @@ def test_a_service_with_tables_of_its_own_cannot_be_mapped(url):
     assert "has run in this database without `Tables`" in refusal(tables)
 
 
+@pytest.mark.ci
 def test_an_upgrade_can_add_a_mapped_variable_but_runs_no_migration(url):
     found = reflected(url, ITEMS, "CREATE TABLE extra (id text PRIMARY KEY)")
     old = unchecked(url, stock=Rows(found["items"]))
@@ -292,6 +294,7 @@ def test_no_row_is_created_under_a_key_that_the_database_numbers(url):
         call(unchecked(url, stock=Rows(table)), "add", 1, 1)
 
 
+@pytest.mark.ci
 def test_variables_that_share_a_row_do_not_change_each_other(url):
     table = reflected(url, ITEMS.replace(")", ", name text DEFAULT 'new')"))["items"]
     tables = unchecked(url, stock=Rows(table), open=Rows(table))
@@ -317,6 +320,10 @@ def test_a_row_that_does_not_fit_is_named_and_fails_only_its_calls(url):
         asyncio.run(places.read(Reading(shop().module, "Store"), tables))
 
 
+@pytest.mark.ci
+@pytest.mark.slow(
+    but=["sqlite-CHECK (stock >= 0)--1", "sqlite-FOREIGN KEY (stock) REFERENCES amounts-9"]
+)
 @pytest.mark.parametrize(
     ("constraint", "amount"),
     [
@@ -438,6 +445,7 @@ def test_a_table_of_jobs_is_served_by_its_due_times(url):
     assert kept.startswith("2001-01-01 00:00:00.0015")
 
 
+@pytest.mark.ci
 def test_a_fraction_of_a_millisecond_and_an_unknown_member_are_refused(url):
     tables = tasks(
         url, "due", "('a', 'q', '2001-01-01 00:00:00.0015')", "('b', '?', '2001-01-01 00:00:00')"
@@ -448,6 +456,7 @@ def test_a_fraction_of_a_millisecond_and_an_unknown_member_are_refused(url):
         call(tables, "is_planned", "b")
 
 
+@pytest.mark.ci
 def test_exactly_the_operations_that_are_named_read_a_whole_table(url, monkeypatch):
     service = service_in(module_file("warehouse"))
     tables = with_sqlalchemy.warehouse(url)
@@ -527,6 +536,7 @@ def test_a_call_reads_few_rows_of_a_large_table():
 # --- nodes ---
 
 
+@pytest.mark.ci
 def test_a_violated_constraint_reaches_the_caller_and_not_the_log(url, capfd):
     module = shop().module
     tables = items(url, ITEMS.replace(")", ", CONSTRAINT positive CHECK (stock >= 0))"))

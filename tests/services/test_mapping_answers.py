@@ -24,6 +24,7 @@ def test_django_models_answer_as_memory_does(url):
     in_own_process(compare, "django", module_file("warehouse"), url, 1, 150)
 
 
+@pytest.mark.slow
 def test_djangos_aliases_defaults_and_local_times():
     in_own_process(
         "tests.services.mapped.local_times.check", module_file("stock"), shared().database()

@@ -13,6 +13,9 @@ from tests.services.test_mapping_defaults import seats
 url = test_mapping.url
 
 
+@pytest.mark.regression(only=["sqlite"])
+@pytest.mark.ci
+@pytest.mark.slow(but=["sqlite"])
 def test_a_write_of_another_table_changes_no_mapped_row(url):
     class Base(DeclarativeBase):
         pass

@@ -15,13 +15,15 @@ from tests.services.mapped.support import built, opened, service_in, sql, unchec
 from tests.services.test_mapping import ITEMS, items, shop, together
 from tests.services.test_mapping_exactness import SMALL, table_of
 
+pytestmark = pytest.mark.ci
+
 url = test_mapping.url
 sqlite = test_mapping_exactness.sqlite
 
 # --- migrations ---
 
 
-@pytest.mark.ci
+@pytest.mark.slow(but=["sqlite-column"])
 @pytest.mark.parametrize(
     ("away", "back", "reason"),
     [
@@ -45,7 +47,7 @@ def test_a_node_says_what_is_missing_and_recovers(url, away, back, reason):
     assert sql(url, "SELECT id FROM items ORDER BY id") == [("a",), ("c",)]
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_task_that_repeats_its_call_gives_the_reason_and_goes_on(sqlite):
     module = shop().module
     options = {"services": {"Store": items(sqlite, ITEMS)}, "options": HostOptions(stop_timeout=0)}
@@ -92,6 +94,7 @@ WITH_VARIABLE = SMALL.replace(
 ).replace("return stock[key]", "return stock[key] + 0 * most[key]")
 
 
+@pytest.mark.regression
 @pytest.mark.parametrize(
     ("column", "rolls"),
     [
@@ -125,6 +128,7 @@ def versions(sqlite):
     return old, (new, unchecked(sqlite, stock=rows, most=rows))
 
 
+@pytest.mark.regression
 def test_a_version_whose_rollback_is_proved_starts_after_a_full_stop(versions, monkeypatch):
     monkeypatch.setattr(mapped, "FULL_STOP", 0.05)
     old, new = versions
@@ -179,7 +183,7 @@ def test_a_version_whose_rollback_is_not_proved_stays_out(versions):
         together(old_tables, service=old)
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_the_report_names_the_changes_that_may_not_roll_on_mapped_tables(tmp_path):
     claim = "safety kept: forall k in Store.holds: Store.holds[k].stock = 1\n"
     for name, text in ("old", OLD), ("new", WITH_FIELD):

@@ -61,6 +61,8 @@ def with_tenants(url, *names):
 # --- where a connection leads ---
 
 
+@pytest.mark.regression(only=["psycopg"])
+@pytest.mark.slow(but=["psycopg"])
 @pytest.mark.ci
 @pytest.mark.parametrize("driver", DRIVERS)
 def test_an_event_chooses_the_database_of_nodes_readers_and_submissions(postgresql, driver):
@@ -86,6 +88,8 @@ def test_an_event_chooses_the_database_of_nodes_readers_and_submissions(postgres
     assert sql(postgresql, "SELECT * FROM items") == []
 
 
+@pytest.mark.regression(only=["asyncpg"])
+@pytest.mark.slow(but=["asyncpg"])
 @pytest.mark.ci
 @pytest.mark.parametrize("driver", DRIVERS)
 def test_a_node_has_the_settings_of_the_applications_sessions(postgresql, driver):
@@ -109,6 +113,7 @@ def test_a_node_has_the_settings_of_the_applications_sessions(postgresql, driver
     assert [*reflected(postgresql, "SELECT 1")] == ["items"]
 
 
+@pytest.mark.regression
 @pytest.mark.ci
 @pytest.mark.parametrize("driver", ["psycopg", "asyncpg"])
 def test_a_role_that_a_policy_confines_is_refused(postgresql, driver):
@@ -129,6 +134,7 @@ def test_a_role_that_a_policy_confines_is_refused(postgresql, driver):
         read(tables)
 
 
+@pytest.mark.regression
 @pytest.mark.ci
 def test_a_node_verifies_the_server_as_the_application_does():
     def set_tls(value):
@@ -163,6 +169,7 @@ def test_a_node_verifies_the_server_as_the_application_does():
             assert "verifies the server's certificate" in refusal(unchecked(engine, stock=stock()))
 
 
+@pytest.mark.regression
 @pytest.mark.ci
 def test_a_reader_has_the_time_zone_of_the_application(postgresql):
     local = converting(sa.DateTime(True), lambda v: v, lambda c: sa.cast(c, sa.DateTime(True)))
@@ -201,6 +208,7 @@ def test_an_engine_works_behind_a_pooler_and_on_a_standby():
             assert "session is read-only" in refusal(on_standby)
 
 
+@pytest.mark.ci
 def test_a_relative_path_names_the_file_that_the_engine_opens(tmp_path, monkeypatch):
     for folder in "first", "second":
         (tmp_path / folder).mkdir()
@@ -225,6 +233,7 @@ def test_an_engine_that_changes_its_file_is_refused(sqlite, tmp_path):
 # --- adapters and functions ---
 
 
+@pytest.mark.ci
 def test_a_node_has_the_functions_but_not_the_converters_of_sqlite(sqlite, monkeypatch):
     monkeypatch.setitem(sqlite3.converters, "INTEGER", bytes)
     engine = engine_of(sqlite, connect_args={"detect_types": sqlite3.PARSE_DECLTYPES})
@@ -235,12 +244,14 @@ def test_a_node_has_the_functions_but_not_the_converters_of_sqlite(sqlite, monke
         assert call(unchecked(engine, stock=stock()), "add", "a", 1) == total
 
 
+@pytest.mark.ci
 def test_an_engine_whose_connections_are_bound_to_their_threads_works(sqlite):
     sql(sqlite, ITEMS)
     engine = engine_of(sqlite, connect_args={"check_same_thread": True})
     assert call(unchecked(engine, stock=stock()), "add", "a", 1) == 1
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("url", "driver"),
     [("sqlite", ""), *(test_mapping.only("postgresql", one) for one in ("psycopg", "psycopg2"))],
@@ -333,6 +344,8 @@ def test_a_connection_from_psycopgs_pool_is_given_back(postgresql):
 # --- tenants ---
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_tenants_with_other_tables_do_not_share_unmapped_variables(url):
     sql(url, ITEMS, ITEMS.replace("items", "others"))
     other = unchecked(url, stock=stock(name="others"))
@@ -368,6 +381,7 @@ def test_tenants_without_unmapped_variables_do_not_share_submitted_requests(sqli
     assert not any("requests" in name for name in reflected(sqlite, "SELECT 1"))
 
 
+@pytest.mark.regression
 @pytest.mark.ci
 def test_a_state_that_the_url_alone_has_led_to_is_kept(postgresql):
     with_tenants(postgresql, "app")

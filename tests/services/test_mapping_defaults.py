@@ -34,6 +34,8 @@ from tests.services import test_mapping
 from tests.services.mapped.support import ROOT, built, in_own_process, module_file, service_in, sql
 from tests.services.mapped.with_sqlalchemy import engine_for
 
+pytestmark = pytest.mark.ci
+
 url = test_mapping.url
 
 SPEC = ROOT / "tests/services/mapped/theatre.accord"
@@ -90,6 +92,7 @@ def file(tmp_path):
     return f"sqlite:///{tmp_path}/app.db"
 
 
+@pytest.mark.regression
 def test_djangos_models_forms_and_commands(url, tmp_path):
     in_own_process("tests.services.mapped.django_defaults.main", url, tmp_path)
 
@@ -97,7 +100,8 @@ def test_djangos_models_forms_and_commands(url, tmp_path):
 # --- one connection ---
 
 
-@pytest.mark.parametrize("driver", [pytest.param("asyncpg", marks=pytest.mark.ci), "psycopg"])
+@pytest.mark.regression
+@pytest.mark.parametrize("driver", ["asyncpg", "psycopg"])
 def test_tasks_that_share_a_session_take_turns(driver):
     url = shared().database()
     theatre = Theatre(url)
@@ -115,6 +119,7 @@ def test_tasks_that_share_a_session_take_turns(driver):
     assert sql(url, "SELECT name FROM tickets") == [("t",)]
 
 
+@pytest.mark.regression
 def test_a_thread_is_refused_while_another_calls_on_its_connection(url):
     theatre = Theatre(url)
     arguments = {"check_same_thread": False} if url.startswith("sqlite") else {}
@@ -142,6 +147,7 @@ def test_a_thread_is_refused_while_another_calls_on_its_connection(url):
     assert sql(url, "SELECT name FROM tickets") == [("t",)]
 
 
+@pytest.mark.regression
 def test_a_session_with_two_binds_is_refused(file, tmp_path):
     theatre = Theatre(file)
     first, second = theatre.engine, engine_for(f"sqlite:///{tmp_path}/other.db")
@@ -160,6 +166,7 @@ BARRED = (
 )
 
 
+@pytest.mark.regression
 @pytest.mark.parametrize("by_call", [True, False])
 def test_a_transaction_that_sqlite_has_rolled_back_cannot_commit(file, by_call):
     theatre = Theatre(file)
@@ -182,6 +189,7 @@ def test_a_transaction_that_sqlite_has_rolled_back_cannot_commit(file, by_call):
     assert sql(file, "SELECT name FROM tickets") == [("t",)]
 
 
+@pytest.mark.regression
 def test_a_node_is_not_called_inside_a_transaction(file):
     theatre = Theatre(file)
     module = seats()
@@ -201,6 +209,7 @@ def test_a_node_is_not_called_inside_a_transaction(file):
     assert sql(file, "SELECT credit FROM guests") == [(200,)]
 
 
+@pytest.mark.regression
 def test_a_transaction_that_began_before_the_first_node_is_noticed(file):
     subprocess.run([sys.executable, "-c", NEW_NODE, module_file("theatre"), file], check=True)
 
@@ -249,6 +258,7 @@ def freeing(session, theatre):
     }
 
 
+@pytest.mark.regression
 @pytest.mark.parametrize("others_may", [[], ["update", "delete"]])
 def test_the_orm_changes_no_mapped_row_unless_the_mapping_says_so(file, others_may):
     theatre = Theatre(file, taken={"others_may": others_may})
@@ -271,6 +281,7 @@ def test_the_orm_changes_no_mapped_row_unless_the_mapping_says_so(file, others_m
     assert not theatre.store.book("u", "a", "bob")
 
 
+@pytest.mark.regression
 def test_stale_objects_undo_no_call(file):
     theatre = Theatre(file)
     with Session(theatre.engine, expire_on_commit=False) as session:
@@ -291,6 +302,7 @@ def test_stale_objects_undo_no_call(file):
     assert sql(file, "SELECT * FROM tickets") == []
 
 
+@pytest.mark.regression
 @pytest.mark.parametrize(("before", "after"), [(1, True), (False, 0), (1, 1.0), ([1], [True])])
 def test_json_keeps_equal_values_of_other_types_apart(url, before, after):
     text = (
@@ -318,6 +330,7 @@ def test_json_keeps_equal_values_of_other_types_apart(url, before, after):
 # --- the first start ---
 
 
+@pytest.mark.regression
 def test_rows_that_were_there_need_a_passed_audit(url):
     theatre = Theatre(url)
     sql(url, "INSERT INTO tickets VALUES ('old', 'a', 'ann')")
@@ -342,6 +355,8 @@ def test_rows_that_were_there_need_a_passed_audit(url):
     assert [theatre.store.book("new", seat, "bob") for seat in "ab"] == [False, True]
 
 
+@pytest.mark.regression(only=["sqlite"])
+@pytest.mark.slow(but=["sqlite"])
 def test_a_further_tenant_with_rows_needs_a_passed_audit(url, tmp_path):
     spec = tmp_path / "shop.accord"
     spec.write_text(
@@ -377,6 +392,7 @@ def test_a_further_tenant_with_rows_needs_a_passed_audit(url, tmp_path):
     assert sql(url, "SELECT stock FROM filled") == [(3,)]
 
 
+@pytest.mark.regression
 def test_an_audit_counts_only_for_its_constants(file, tmp_path):
     spec, constants = tmp_path / "shop.accord", tmp_path / "constants.toml"
     spec.write_text(
@@ -398,6 +414,7 @@ def test_an_audit_counts_only_for_its_constants(file, tmp_path):
     assert sql(file, "SELECT stock FROM items") == [(6,)]
 
 
+@pytest.mark.regression
 def test_a_node_needs_the_audit_too_or_a_waiver(file):
     theatre = Theatre(file)
     sql(file, f"""INSERT INTO {OWN}__paid VALUES ('"p" ', '"p"', 'true')""")
@@ -417,6 +434,7 @@ def test_an_audit_says_if_it_cannot_record_its_pass(file):
     assert theatre.store.top_up("p", "ann", 1)
 
 
+@pytest.mark.regression
 def test_the_services_tables_must_be_in_the_schema(url):
     theatre = Theatre(url, models=False)
     with pytest.raises(ServiceError, match="add_models"):
@@ -431,6 +449,7 @@ def test_the_services_tables_must_be_in_the_schema(url):
     assert steps.upgrade_ops.as_diffs() == []
 
 
+@pytest.mark.regression
 @pytest.mark.parametrize("lost", [["__paid"], ["", "___outputs", "__paid"]])
 def test_a_lost_table_is_not_replaced(url, lost):
     theatre = Theatre(url)
@@ -443,6 +462,8 @@ def test_a_lost_table_is_not_replaced(url, lost):
     assert not theatre.store.top_up("p", "ann", 100)
 
 
+@pytest.mark.regression(only=["sqlite"])
+@pytest.mark.slow(but=["sqlite"])
 @pytest.mark.filterwarnings("ignore:Skipped unsupported reflection")
 def test_submitted_requests_are_in_the_schema_too(url):
     theatre, module, requests = Theatre(url), seats(), "seats__desk__requests"
@@ -461,6 +482,7 @@ def test_submitted_requests_are_in_the_schema_too(url):
     assert [step for step in steps if step.table_name == requests] == []
 
 
+@pytest.mark.regression
 def test_tables_that_accordant_has_created_can_join_the_schema(url):
     before = Theatre(url, models=False)
     before.tables.waive("models")
@@ -469,6 +491,7 @@ def test_tables_that_accordant_has_created_can_join_the_schema(url):
     assert not Theatre(url).store.top_up("p", "ann", 100)
 
 
+@pytest.mark.regression
 def test_an_upgrade_maps_no_table_that_has_rows(file):
     old = (
         "protocol Shop\nopaque Key\nservice Store:\n    stock: map Key to int\n"
@@ -510,6 +533,7 @@ def add_trigger(url, code, table="tickets"):
         )
 
 
+@pytest.mark.regression
 def test_a_trigger_that_writes_a_mapped_table_is_refused_also_later(url):
     theatre = Theatre(url)
     assert theatre.store.top_up("p", "ann", 5)
@@ -522,6 +546,7 @@ def test_a_trigger_that_writes_a_mapped_table_is_refused_also_later(url):
     assert sql(url, "SELECT credit FROM guests") == [(5,)]
 
 
+@pytest.mark.regression
 def test_a_trigger_of_an_unmapped_table_is_refused_too(url):
     theatre = Theatre(url)
     sql(url, "CREATE TABLE members (name text)")
@@ -538,7 +563,7 @@ def test_an_accepted_trigger_runs(url):
     assert sql(url, "SELECT label FROM seats") == [("ann",)]
 
 
-@pytest.mark.ci
+@pytest.mark.regression
 def test_a_policy_that_is_added_later_is_noticed():
     url = shared().database()
     theatre = Theatre(url)
@@ -563,6 +588,7 @@ def test_a_policy_that_is_added_later_is_noticed():
     assert not book("u")
 
 
+@pytest.mark.regression
 def test_a_restore_is_noticed_but_no_rollback_is_taken_for_one(url):
     theatre = Theatre(url)
     assert theatre.store.top_up("p", "ann", 1)

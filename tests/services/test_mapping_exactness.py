@@ -121,6 +121,7 @@ def created(engine, *columns, key=sa.Text):
 # --- rules ---
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("rule", ["CHECK (stock >= 0)", "UNIQUE"])
 def test_a_later_call_hides_no_violated_constraint(url, rule):
     tables = unchecked(url, stock=Rows(table_of(url, f"stock int {rule}", "('a', 1)", "('b', 0)")))
@@ -144,6 +145,7 @@ def families(url, option=""):
     return unchecked(url, parents=Rows(found["parents"]), parent=Rows(found["children"]))
 
 
+@pytest.mark.ci
 def test_a_later_call_hides_no_violated_deferred_foreign_key(url):
     tables = families(url, "DEFERRABLE INITIALLY DEFERRED")
     calls = ("adopt", "a", "new"), ("found", "new"), ("adopt", "b", "new")
@@ -188,6 +190,7 @@ def test_a_key_that_its_enum_lacks_refuses_only_its_call(postgresql):
     assert SECRET not in str(refused)
 
 
+@pytest.mark.ci
 def test_a_text_that_is_not_utf8_refuses_only_its_call(sqlite):
     rows = f"('a', CAST(x'{SECRET.encode().hex()}e9' AS text))", "('b', 'x')"
     tables = unchecked(sqlite, kept=Rows(table_of(sqlite, "kept text", *rows)))
@@ -213,6 +216,7 @@ role Front:
 """
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("change", ["added", "removed"])
 def test_versions_that_share_rows_unknowingly_do_not_run_together(sqlite, change):
     rows = Rows(table_of(sqlite, "stock int NOT NULL DEFAULT 0, most int NOT NULL DEFAULT 0"))
@@ -284,6 +288,7 @@ def test_a_key_whose_form_varies_is_refused(sqlite):
     assert sql(sqlite, "SELECT * FROM items") == []
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("identity", ["item", None])
 def test_a_new_row_gets_its_discriminator_and_version(sqlite, identity):
     kind = sa.Column("kind", sa.Text)
@@ -321,6 +326,7 @@ def test_a_timestamp_without_milliseconds_is_refused_at_the_start(postgresql):
 # --- searches ---
 
 
+@pytest.mark.ci
 def test_searches_agree_with_reads_of_decimals_that_have_drifted(sqlite):
     table = table_of(sqlite, "price decimal(10, 2)", "('a', 0.1 + 0.2)", "('b', 0.7 + 0.1)")
     tables = unchecked(sqlite, price=Rows(table, value=Converted("price", places=2)))
@@ -329,6 +335,7 @@ def test_searches_agree_with_reads_of_decimals_that_have_drifted(sqlite):
     assert answers(tables, *(("exactly", n) for n in (30, 79, 80))) == [True, False, True]
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("type_", "form"),
     [
@@ -356,18 +363,21 @@ def test_a_form_that_searches_would_misjudge_is_refused(sqlite, type_, form):
         answers(tables)
 
 
+@pytest.mark.ci
 def test_a_boolean_other_than_0_or_1_is_refused(sqlite):
     table = table_of(sqlite, "flag boolean", "('a', 'f')", "('b', -1)", "('c', 1)")
     calls = (("is_flagged", key) for key in "abc")
     assert answers(unchecked(sqlite, flag=Rows(table)), *calls) == [REFUSED, REFUSED, True]
 
 
+@pytest.mark.ci
 def test_an_opaque_time_is_found_in_any_of_its_forms(sqlite):
     table = table_of(sqlite, "kept datetime", "('a', '2001-01-01 00:00:00')")
     time = pack(datetime.fromisoformat("2001-01-01"))
     assert answers(unchecked(sqlite, kept=Rows(table)), ("has", time)) == [True]
 
 
+@pytest.mark.ci
 def test_a_search_passes_over_null_in_a_column_that_it_only_sorts(url):
     rows = Rows(table_of(url, "stock int", "('a', NULL)", "('b', 1)"))
     tables = unchecked(url, parents=rows, stock=rows)
@@ -405,6 +415,7 @@ def test_a_failing_statement_in_a_trigger_refuses_only_its_call(sqlite):
     assert answers(tables, ("add", "{", 1), ("add", "{}", 1)) == [REFUSED, 1]
 
 
+@pytest.mark.ci
 def test_a_trigger_keeps_its_own_conflict_clause(sqlite):
     tables = items(
         sqlite,
@@ -420,6 +431,7 @@ def test_a_trigger_keeps_its_own_conflict_clause(sqlite):
     assert answers(tables, ("add", "a", 1), ("add", "a", 1)) == [1, 2]
 
 
+@pytest.mark.ci
 def test_a_tables_conflict_clause_deletes_no_other_row(sqlite):
     table = table_of(sqlite, "stock int UNIQUE ON CONFLICT REPLACE", "('a', 1)")
     assert answers(unchecked(sqlite, stock=Rows(table)), ("add", "b", 1)) == [REFUSED]
@@ -447,6 +459,7 @@ role Front:
 """
 
 
+@pytest.mark.ci
 def test_two_different_refused_calls_are_no_repetition(sqlite):
     module = service_in(built(TWICE)).module
     tables = unchecked(sqlite, stock=Rows(table_of(sqlite, "stock int CHECK (stock >= 0)")))

@@ -53,6 +53,7 @@ def test_no_search_relies_on_the_order_of_the_column(url):
     assert answers(tables, ("up_to", 5), ("exactly", 5), ("exactly", -5)) == [2, True, False]
 
 
+@pytest.mark.ci
 def test_no_sum_adds_up_the_column(url):
     amount = Converted("amount", read=lambda n: n + 1, write=lambda n: n - 1)
     assert total(url, "plain", "'a', 'in', 1, 0", "'a', 'in', 2, 0", amount=amount) == 5
@@ -66,6 +67,7 @@ def test_a_key_and_an_opaque_value_have_one_form_each(url):
     assert answers(tables, *calls) == ["x", REFUSED, REFUSED, True, REFUSED]
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("options", "advice"),
     [

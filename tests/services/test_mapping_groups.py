@@ -87,6 +87,7 @@ def test_a_node_sees_the_earlier_calls_of_its_transaction(engine, monkeypatch):
     assert [one for one in log if one["event"] == "operation reads a whole table"] == []
 
 
+@pytest.mark.ci
 def test_a_loop_follows_a_reference_that_its_call_has_just_changed(engine):
     store = store_of(boards.tables(engine), engine, "after")
     boards.fill(engine, "a", [7])
@@ -95,6 +96,7 @@ def test_a_loop_follows_a_reference_that_its_call_has_just_changed(engine):
         assert dict(connection.execute(sa.text("SELECT id, rank FROM card")).all()) == {3: 1, 7: 6}
 
 
+@pytest.mark.ci
 def test_only_a_row_of_its_group_refuses_a_call(url, engine):
     store = store_of(boards.tables(engine), engine, "shift")
     boards.fill(engine, "a", [1])
@@ -154,6 +156,7 @@ def test_a_call_locks_its_group_and_no_other(postgresql, name, write):
             getattr(second, write[0])(*write[1:])
 
 
+@pytest.mark.ci
 def test_a_time_of_day_counts_milliseconds(url, engine):
     store = store_of(boards.tables(engine), engine, "late", "earliest")
     boards.fill(engine, "a", [1, 2])

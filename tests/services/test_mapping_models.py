@@ -48,6 +48,8 @@ def versioned(engine, **options):
     return Item
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 @pytest.mark.parametrize("given", ["class", "table"])
 def test_an_update_raises_the_version_counter(url, given):
     engine = engine_for(url)
@@ -69,12 +71,14 @@ def test_an_object_that_an_operation_has_changed_is_stale(postgresql):
             session.commit()
 
 
+@pytest.mark.ci
 def test_a_generator_of_versions_gets_the_present_one(url):
     item = versioned(engine_for(url), version_id_generator=lambda old: (old or 0) + 10)
     assert answers(unchecked(url, stock=Rows(item)), ("add", "a", 1)) == [2]
     assert sql(url, "SELECT version FROM items") == [(20,)]
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("order", [1, -1])
 def test_a_second_model_of_a_table_hides_no_rule_of_the_first(sqlite, order):
     item = versioned(engine_for(sqlite))
@@ -88,6 +92,7 @@ def test_a_second_model_of_a_table_hides_no_rule_of_the_first(sqlite, order):
     assert sql(sqlite, "SELECT id, version FROM items ORDER BY id") == [("a", 2), ("b", 1)]
 
 
+@pytest.mark.ci
 def test_a_version_that_only_the_application_sets_must_be_raised_by_the_operation(sqlite):
     item = versioned(engine_for(sqlite), version_id_generator=False)
     assert "`add` assigns to `stock`, but the application itself sets" in refusal(
@@ -98,6 +103,7 @@ def test_a_version_that_only_the_application_sets_must_be_raised_by_the_operatio
     assert "items.version is the model's version counter" in str(refused)
 
 
+@pytest.mark.ci
 def test_an_update_sets_what_the_model_sets(url):
     count = sa.Column("count", sa.Integer, default=0)
     columns = (
@@ -116,6 +122,8 @@ def test_an_update_sets_what_the_model_sets(url):
 # --- new and deleted rows ---
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_a_new_row_gets_the_defaults_of_a_dataclass(sqlite):
     class Base(MappedAsDataclass, DeclarativeBase):
         pass
@@ -150,6 +158,7 @@ def test_a_deletion_that_only_the_orm_would_cascade_is_refused(sqlite):
     assert "Order.address cascades deletions" in refusal(unchecked(sqlite, open=Rows(Order)))
 
 
+@pytest.mark.ci
 def test_a_deletion_from_the_table_of_a_child_class_is_refused(sqlite):
     class Place(declarative_base()):
         __tablename__ = "places"
@@ -164,6 +173,7 @@ def test_a_deletion_from_the_table_of_a_child_class_is_refused(sqlite):
     assert call(unchecked(sqlite, open=Rows(Place)), "leave", "a") is None
 
 
+@pytest.mark.ci
 def test_a_model_whose_relatives_are_not_imported_yet_works(sqlite):
     base = declarative_base()
 
@@ -186,6 +196,7 @@ def test_a_model_whose_relatives_are_not_imported_yet_works(sqlite):
 # --- values ---
 
 
+@pytest.mark.regression
 def test_local_times_are_refused(url, monkeypatch):
     monkeypatch.setattr(time, "tzname", ("JST", "JST"))
     engine = engine_for(url)
@@ -219,6 +230,7 @@ def test_any_expression_on_the_sessions_clock_shows_local_times(postgresql, defa
         assert call(tables, "add", "a", 1) == 1
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("default", "is_local"),
     [(lambda: datetime.datetime.now(), True), (lambda: datetime.datetime.now(datetime.UTC), False)],
@@ -241,6 +253,7 @@ def test_sqlites_local_clock_shows_local_times(sqlite, monkeypatch):
     assert "stores local times there (JST)" in refusal(tables)
 
 
+@pytest.mark.ci
 def test_a_default_may_have_sql_for_only_one_database(sqlite):
     class UtcNow(sa.sql.expression.FunctionElement):
         type = sa.DateTime()
@@ -252,6 +265,7 @@ def test_a_default_may_have_sql_for_only_one_database(sqlite):
     assert call(tables, "add", "a", 1) == 1
 
 
+@pytest.mark.ci
 def test_jsons_null_is_none(url):
     engine = engine_for(url)
     table = created(engine, sa.Column("kept", sa.JSON))
@@ -273,12 +287,14 @@ def test_a_domain_has_the_values_of_its_type(postgresql):
     assert answers(tables, ("add", "a", 1), ("cost", "a"), ("up_to", 2)) == [2, 2, 1]
 
 
+@pytest.mark.ci
 def test_the_least_integer_of_a_column_can_be_stored(url):
     tables = items(url, "CREATE TABLE items (id text PRIMARY KEY, stock bigint)")
     assert answers(tables, ("add", "a", -(2**63))) == [-(2**63)]
     assert answers(tables, ("add", "a", -1)) == [REFUSED]
 
 
+@pytest.mark.ci
 def test_sqlite_ignores_the_case_of_a_column(sqlite):
     sql(sqlite, "CREATE TABLE Items (ID text PRIMARY KEY, Stock int)")
     columns = sa.Column("id", sa.Text, primary_key=True), sa.Column("stock", sa.Integer)
@@ -286,6 +302,8 @@ def test_sqlite_ignores_the_case_of_a_column(sqlite):
     assert [call(tables, "add", "a", 1) for _ in range(2)] == [1, 2]
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("type_", "key", "form"),
     [
@@ -314,18 +332,20 @@ def test_a_key_that_no_lookup_would_find_is_refused_at_the_start(sqlite):
 # --- Django ---
 
 
+@pytest.mark.regression
 @pytest.mark.ci
 def test_djangos_functions_times_children_and_choices(sqlite):
     check = "tests.services.mapped.django_rules.in_sqlite"
     in_own_process(check, built(VALUES), built(SHOP), sqlite)
 
 
+@pytest.mark.regression
 @pytest.mark.ci
 def test_djangos_own_backend_and_adapters(postgresql):
     in_own_process("tests.services.mapped.django_rules.in_postgresql", built(VALUES), postgresql)
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_djangos_db_default_applies_in_any_database(sqlite):
     check = "tests.services.mapped.django_rules.without_default_database"
     in_own_process(check, built(SHOP), sqlite)

@@ -85,11 +85,14 @@ def test_djangos_commands_treat_all_state_alike(url, tmp_path):
     in_own_process("tests.services.mapped.dumps.check", built(PAYMENTS), tmp_path, url, other)
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_a_copy_of_all_models_has_the_whole_state(url, tmp_path):
     calls = ("pay", "p", "ann"), ("latest",), ("paid_by", "ann")
     assert run(copied(url, tmp_path), *calls) == [10, "p", 1]
 
 
+@pytest.mark.ci
 def test_a_rolled_back_first_call_leaves_the_tables_of_the_models(url, monkeypatch):
     text = PAYMENTS.replace("operation pay", "public operation pay")
     module = service_in(built(text)).module
@@ -106,6 +109,7 @@ def test_a_rolled_back_first_call_leaves_the_tables_of_the_models(url, monkeypat
     assert sql(url, f"SELECT * FROM {SEEN}") == []
 
 
+@pytest.mark.ci
 def test_rows_whose_keys_no_lookup_would_find_are_refused(tmp_path):
     swapped = PAYMENTS.replace(
         "Pair(payment: Payment, customer: Customer)", "Pair(customer: Customer, payment: Payment)"

@@ -132,7 +132,7 @@ def test_an_operation_that_tests_the_foreign_key_answers(tmp_path):
         assert reserve().ok
 
 
-@pytest.mark.slow
+@pytest.mark.ci
 def test_a_single_attempt_ends_at_a_refusal(tmp_path):
     once = block(REFUSALS, "accord", "await").rstrip()
     spec = with_tasks().replace(f"{once} until answered", once)

@@ -37,6 +37,7 @@ def trigger(url, event, table, code):
     ]
 
 
+@pytest.mark.regression
 @pytest.mark.ci
 def test_a_cascade_to_a_partition_is_refused(postgresql):
     key = "FOREIGN KEY (id) REFERENCES open ON DELETE CASCADE"
@@ -44,6 +45,7 @@ def test_a_cascade_to_a_partition_is_refused(postgresql):
     assert f"{REMOVAL}, through the foreign key of public.rest.id" in refusal(tables)
 
 
+@pytest.mark.regression
 @pytest.mark.ci
 def test_an_unlogged_partition_is_refused(postgresql):
     tables = items(postgresql, PARTITIONED, "CREATE UNLOGGED TABLE rest PARTITION OF items DEFAULT")
@@ -57,6 +59,8 @@ def test_a_table_and_its_partition_are_not_both_mapped(postgresql):
     assert "have the same rows" in refusal(tables)
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_a_trigger_behind_a_cascade_that_deletes_mapped_rows_is_refused(url):
     tables = both(url, ITEMS, MIDDLE, *trigger(url, "DELETE", "middle", "DELETE FROM Items"))
     assert f"{REMOVAL}, through tidy on " in refusal(tables)
@@ -80,12 +84,14 @@ def test_the_message_of_a_trigger_is_no_deletion(sqlite):
     assert together(tables, ("add", "a", 1), ("add", "a", 1)) == [1, 2]
 
 
+@pytest.mark.ci
 def test_a_trigger_behind_a_cascade_must_be_accepted(url):
     code = "UPDATE items SET stock = 0"
     tables = both(url, ITEMS, MIDDLE, *trigger(url, "DELETE", "middle", code))
     assert "accept=['tidy']" in refusal(tables)
 
 
+@pytest.mark.ci
 def test_a_deletion_that_reaches_a_variable_through_an_update_is_refused(url):
     follows = ITEMS.replace("KEY", "KEY REFERENCES middle (id) ON UPDATE CASCADE")
     assert REMOVAL in refusal(both(url, MIDDLE.replace("CASCADE", "SET NULL"), follows))
@@ -102,6 +108,7 @@ def test_a_rule_runs_or_is_refused_like_a_trigger(postgresql):
     assert f"{REMOVAL}, through tidy on public.open" in refusal(tables)
 
 
+@pytest.mark.ci
 def test_sqlite_ignores_the_case_of_a_referenced_column(sqlite):
     other = "CREATE TABLE other (n int REFERENCES ITEMS (STOCK) ON UPDATE CASCADE)"
     tables = items(sqlite, ITEMS.replace("NULL", "NULL UNIQUE"))
@@ -128,6 +135,8 @@ role Front:
 """
 
 
+@pytest.mark.ci
+@pytest.mark.slow(but=["sqlite"])
 def test_a_cascade_into_the_table_of_another_service_is_refused(url):
     engine = engine_for(url)
     found = reflected(url, OPEN, ITEMS.replace("KEY", "KEY REFERENCES open ON DELETE CASCADE"))
@@ -147,6 +156,9 @@ def test_a_cascade_into_the_table_of_another_service_is_refused(url):
         wait_until(lambda: sql(url, "SELECT * FROM items") == [("a", 1)])
 
 
+@pytest.mark.regression(only=["sqlite-two keys"])
+@pytest.mark.ci
+@pytest.mark.slow(but=["sqlite-two keys"])
 @pytest.mark.parametrize(
     ("key", "target", "meaning"),
     [

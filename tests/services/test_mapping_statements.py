@@ -46,6 +46,7 @@ MARKED = converting(
 """It is stored in upper case after a `%`, and read in lower case."""
 
 
+@pytest.mark.ci
 def test_a_type_that_converts_in_sql_works_as_in_the_application(url):
     engine = engine_for(url)
     table = created(engine, sa.Column("kept", MARKED), sa.Column("name", MARKED, default="new"))
@@ -59,6 +60,7 @@ def test_a_type_that_converts_in_sql_works_as_in_the_application(url):
     assert sql(url, "SELECT * FROM items ORDER BY id") == stored
 
 
+@pytest.mark.ci
 def test_a_value_that_its_sql_does_not_bring_back_is_refused(url):
     tables = unchecked(url, kept=Rows(created(engine_for(url), sa.Column("kept", MARKED))))
     refused, answer = outcomes(tables, ("put", "a", "X"), ("put", "b", "x"))
@@ -66,6 +68,7 @@ def test_a_value_that_its_sql_does_not_bring_back_is_refused(url):
     assert (answer, sql(url, "SELECT * FROM items")) == (None, [("b", "%X")])
 
 
+@pytest.mark.ci
 def test_a_search_follows_the_order_of_converted_numbers(url):
     negated = converting(sa.Integer, lambda value: -value, lambda column: -column)
     table = created(engine_for(url), sa.Column("price", negated))
@@ -79,6 +82,7 @@ def test_a_key_that_converts_in_sql_is_refused(sqlite):
         answers(unchecked(sqlite, stock=Rows(table)))
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("side", ["write", "read"])
 def test_sql_that_the_node_cannot_run_is_refused_at_the_start(url, side):
     type_ = converting(sa.Text, **{side: sa.func.only_in_the_application})
@@ -129,6 +133,7 @@ def test_a_conversion_may_change_the_type_and_its_secret_stays_a_parameter(postg
     assert stored == [(f"{SECRET}x".encode(), "'lamp':1")]
 
 
+@pytest.mark.ci
 def test_a_default_in_sql_keeps_its_parameters(url):
     numbers = itertools.count()
     fresh = sa.bindparam("fresh", callable_=lambda: next(numbers), type_=sa.Integer)
@@ -168,6 +173,7 @@ def check_odd_names(tables):
     assert answers(tables, ("add", "a", 1)) == [3]
 
 
+@pytest.mark.ci
 def test_odd_names_stay_names(url):
     check_odd_names(unchecked(url, stock=odd_table(url)))
 
@@ -179,6 +185,7 @@ def test_odd_names_and_several_rows_work_behind_a_pooler(postgresql):
         check_odd_names(unchecked(pooler.url(postgresql), stock=rows))
 
 
+@pytest.mark.ci
 def test_a_shape_of_statement_is_built_once(sqlite, monkeypatch):
     build = SQLAlchemyBuilder.build
     requests = []
@@ -213,6 +220,7 @@ def test_djangos_fields_convert_in_sql(url):
 # --- SQLite's own conversions ---
 
 
+@pytest.mark.ci
 def test_an_integer_that_a_column_turns_into_a_float_is_refused(sqlite):
     sql(sqlite, "CREATE TABLE items (id text PRIMARY KEY, stock real)")
     table = sa.Table(
@@ -225,6 +233,7 @@ def test_an_integer_that_a_column_turns_into_a_float_is_refused(sqlite):
     assert sql(sqlite, "SELECT * FROM items") == []
 
 
+@pytest.mark.ci
 def test_a_decimal_that_a_column_turns_into_an_integer_is_kept(sqlite):
     table = created(engine_for(sqlite), sa.Column("kept", sa.Numeric(8, 2)))
     two = pack(Decimal(2))
@@ -272,6 +281,7 @@ role Front:
 """
 
 
+@pytest.mark.ci
 def test_operations_that_insert_under_a_numbered_key_are_named_at_the_start(sqlite):
     columns = (sa.Column(name, sa.Integer, nullable=False) for name in ("tries", "due"))
     table = created(engine_for(sqlite), *columns, key=sa.Integer)

@@ -38,6 +38,7 @@ def test_sums_answer_as_memory_does(library, url):
     in_own_process(ledger.compare, library, built(ledger.spec()), url, 40)
 
 
+@pytest.mark.ci
 def test_a_sum_sees_the_writes_of_its_transaction(url):
     calls = ("put", 1, "a", "b", 5), ("put", 2, "a", "b", 7)
     later = ("put", 2, "b", "b", 7), ("put_and_add", 1, "a", 3)
@@ -52,6 +53,7 @@ def test_a_sum_does_not_overflow(url):
     assert total(url, "plain", *rows) == 2 * most - 8
 
 
+@pytest.mark.ci
 def test_decimals_add_up_exactly(url):
     rows = [
         f"'a', 'in', 0, {one}" for one in ("0.1 + 0.2", "0.29", "-1.15", "999999999.99", "NULL")
@@ -59,6 +61,8 @@ def test_decimals_add_up_exactly(url):
     assert total(url, "hordak", *rows) == 30 + 29 - 115 + 99999999999
 
 
+@pytest.mark.ci
+@pytest.mark.slow(but=["sqlite-member", "sqlite-null"])
 @pytest.mark.parametrize(
     ("name", "row", "column"),
     [
@@ -77,6 +81,7 @@ def test_a_row_that_does_not_fit_refuses_the_sums_of_its_account(url, name, row,
     assert f"leg.{column}" in str(refusal)
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("name", "values"),
     [("plain", "1.5, 0"), ("plain", "'x', 0"), ("hordak", "0, 'x'"), ("hordak", "0, 1.00002")],
@@ -95,6 +100,7 @@ def test_a_collation_that_ignores_case_does_not_merge_accounts(url):
     assert total(url, "plain", *rows, account=sa.Text(collation=collation)) == 1
 
 
+@pytest.mark.ci
 def test_a_node_warns_of_a_sum_only_if_it_lacks_an_index(tmp_path):
     url = f"sqlite:///{tmp_path}/app.db"
     log = []
@@ -105,6 +111,7 @@ def test_a_node_warns_of_a_sum_only_if_it_lacks_an_index(tmp_path):
     assert "add an index on (account)" in [one.get("advice") for one in log]
 
 
+@pytest.mark.ci
 def test_a_sum_leaves_the_stored_indexes_as_they_are():
     search = "any(due[k] <= n for k in open)"
     texts = search, f"sum(due[k] for k in open where rank[k] = n) > 0 and {search}"
@@ -142,6 +149,7 @@ def test_an_edit_that_only_a_query_sees_is_not_validated(old, new, status, tmp_p
     assert accordant.validate(module).status == status
 
 
+@pytest.mark.ci
 def test_a_summand_that_compares_a_whole_collection_reads_the_rows(url):
     text = """\
 protocol Tags

@@ -40,6 +40,8 @@ def watching(url, alarms, **options):
     return opened(variables(), url, went_back=alarms.append, **options)
 
 
+@pytest.mark.regression(only=["postgresql"])
+@pytest.mark.slow(only=["sqlite"])
 def test_each_node_that_has_seen_a_lost_commit_reports_it_once(url):
     alarms = {name: [] for name in ("writer", "reader", "idle", "stopped")}
 
@@ -72,6 +74,8 @@ def test_each_node_that_has_seen_a_lost_commit_reports_it_once(url):
     assert "lacks a commit of 20" in alarms["writer"][0]
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_a_node_that_is_to_stop_runs_no_call_on_the_older_state(url):
     reasons = []
 
@@ -96,6 +100,7 @@ def test_a_node_that_is_to_stop_runs_no_call_on_the_older_state(url):
     assert sql(url, "SELECT key FROM variables__store__keys") == []
 
 
+@pytest.mark.slow
 def test_a_restore_that_loses_no_write_is_no_alarm(url):
     alarms = []
 
@@ -115,6 +120,7 @@ def test_a_restore_that_loses_no_write_is_no_alarm(url):
     assert alarms == []
 
 
+@pytest.mark.slow
 def test_old_marks_are_deleted_without_an_alarm(url, monkeypatch):
     monkeypatch.setattr(marks, "KEPT", 2)
     monkeypatch.setattr(marks, "SILENCE", 0)
@@ -141,6 +147,8 @@ def test_old_marks_are_deleted_without_an_alarm(url, monkeypatch):
     asyncio.run(main())
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_a_clock_that_steps_back_does_not_lower_a_deleted_mark(tmp_path, monkeypatch):
     monkeypatch.setattr(marks, "KEPT", 1)
     monkeypatch.setattr(marks, "SILENCE", 0)
@@ -187,6 +195,7 @@ def test_a_failover_is_an_alarm_only_if_the_standby_lags(lags):
     assert len(alarms) == lags
 
 
+@pytest.mark.regression
 @pytest.mark.ci
 def test_a_writer_does_not_hide_the_loss_of_its_unknown_commit():
     server, alarms = shared(), {"writer": [], "reader": []}

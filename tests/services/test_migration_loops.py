@@ -1,5 +1,6 @@
 """Migrations with loops, on SQLite files."""
 
+import pytest
 from accordant_runtime import start
 
 from tests.features.live_upgrades.versions import build
@@ -18,12 +19,16 @@ def answer(module, service, directory, request, output):
         return front.call(request, output, queue=True)
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_a_transfer_in_a_loop_keeps_the_total(tmp_path):
     old, new = modules(BOOKS, tmp_path)
     assert answer(old, "Books", tmp_path, old.Open(), old.Balances) == old.Balances(100, 0)
     assert answer(new, "Books", tmp_path, new.Open(), new.Balances) == new.Balances(95, 5)
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_a_migration_adds_up_although_the_spec_has_a_function_called_sum(tmp_path):
     old, new = modules(SHOP, tmp_path)
     for id_, price in (1, 3), (2, 4):

@@ -65,7 +65,7 @@ GO, KEPT = "w: request Go", "w: S.keep runs; w: S.keep answered"
 LATE = "w: S.add delayed; w: S.add unknown"
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.parametrize(("retry", "expected"), [("", Possible), (" until answered", Reachable)])
 def test_a_repeated_write_is_not_linearizable(retry: str, expected: type) -> None:
     model = model_of(REGISTER.replace("Store.put(v)", f"Store.put(v){retry}"))
@@ -95,6 +95,7 @@ def test_scenario(steps: str, expected: type | str) -> None:
         assert str(expected) in verdict.reason
 
 
+@pytest.mark.slow
 def test_a_handler_that_draws_keeps_its_priority(tmp_path: Path) -> None:
     spec = tmp_path / "first.accord"
     spec.write_text(

@@ -93,6 +93,7 @@ def test_a_client_that_pauses_in_the_middle_of_a_commit_loses_its_locks():
     asyncio.run(main())
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("pooled", [False, True], ids=["direct", "pooled"])
 @pytest.mark.parametrize("operation", ["has", "add"], ids=["read", "commit"])
 def test_so_does_one_that_pauses_in_the_middle_of_a_large_value(pooled, operation):
@@ -132,6 +133,7 @@ def ended_sessions():
     return (shared().directory / "log").read_text().count("idle-in-transaction timeout")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("pooled", [False, True], ids=["direct", "pooled"])
 def test_a_node_that_waits_ends_a_session_that_has_stopped_inside_a_pipeline(pooled):
     """No timeout of the server applies before a pipeline's last message, `Sync`."""
@@ -169,6 +171,7 @@ def observed():
         yield server
 
 
+@pytest.mark.slow(but=["pooled"])
 @pytest.mark.parametrize("pooled", [False, True], ids=["direct", "pooled"])
 def test_statistics_and_prepared_statements_have_no_values(observed, pooled):
     direct = observed.database()
@@ -202,6 +205,7 @@ def test_statistics_and_prepared_statements_have_no_values(observed, pooled):
         asyncio.run(main(pooler.url(direct) if pooled else direct))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("pooled", [False, True], ids=["direct", "pooled"])
 def test_a_commit_that_fails_logs_no_value(pooled):
     direct = shared().database()
@@ -233,6 +237,7 @@ def as_user(name, password):
     return server.url(server.database().rpartition("/")[2], user=name, password=password)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("password", ["accordant", "transaction"])
 def test_an_overlap_and_a_missed_turn_are_repeated_without_an_error(password):
     url = as_user(f"knows_{password}", password)
@@ -249,6 +254,7 @@ def test_an_overlap_and_a_missed_turn_are_repeated_without_an_error(password):
     assert errors_in_log() == before
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("earlier", [False, True])
 def test_nor_does_a_write_to_a_row_that_has_changed_log_an_error(earlier):
     url = created(of_text(), earlier=earlier)
@@ -262,6 +268,7 @@ def test_nor_does_a_write_to_a_row_that_has_changed_log_an_error(earlier):
     assert errors_in_log() == before
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("pooled", [False, True], ids=["direct", "pooled"])
 def test_a_service_without_indexes_and_now_logs_no_conflict(pooled):
     """At SERIALIZABLE, whether these calls log an error depends on their timing."""
@@ -291,6 +298,7 @@ def compares(url):
     return "indexes" in identity_of(url, "tally__store")
 
 
+@pytest.mark.slow
 def test_the_first_node_that_opens_an_earlier_database_turns_the_comparison_on():
     url = created(of_text(), earlier=True)
     assert not compares(url)
@@ -345,6 +353,7 @@ def test_a_message_does_not_show_where_the_password_occurs_in_it():
         call(of_text(), url, "add")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("pooled", [False, True], ids=["direct", "pooled"])
 def test_no_value_is_taken_for_sql(pooled):
     keys = ["$q0$", "$q0", "$q0$; SELECT 1 / 0; --", "$1", "$schema", "$literal", "'", "\\'"]
@@ -361,6 +370,7 @@ def test_no_value_is_taken_for_sql(pooled):
         asyncio.run(main(pooler.url(url) if pooled else url))
 
 
+@pytest.mark.slow
 def test_a_slow_operation_that_has_conflicted_locks_the_service_while_it_is_slow(monkeypatch):
     monkeypatch.setattr(overlaps, "_SLOW", 0.01)
     service = of_text(QUEUE)

@@ -64,6 +64,8 @@ def engine(url):
     engine.dispose()
 
 
+@pytest.mark.ci
+@pytest.mark.slow(but=["sqlite"])
 def test_a_call_commits_and_rolls_back_with_its_caller(place):
     url, engine = place
     for end, expected in ("rollback", UNCHANGED), ("commit", MOVED):
@@ -82,6 +84,7 @@ def test_a_call_commits_and_rolls_back_with_its_caller(place):
     assert (state.visits, [*state.journal]) == ({"a%s :b ?'\\\"": 1}, ["r", "s"])
 
 
+@pytest.mark.ci
 def test_a_refusal_leaves_nothing_and_the_transaction_goes_on(place):
     url, engine = place
     with engine.begin() as connection:
@@ -93,6 +96,7 @@ def test_a_refusal_leaves_nothing_and_the_transaction_goes_on(place):
     assert sql(url, BALANCES) == [*MOVED, (1000,)]
 
 
+@pytest.mark.ci
 def test_without_a_transaction_each_call_is_one(place):
     url, engine = place
     sql(url, "INSERT INTO wallet VALUES ('rich', 1000)")
@@ -105,12 +109,14 @@ def test_without_a_transaction_each_call_is_one(place):
     assert sql(url, BALANCES)[:3] == MOVED
 
 
+@pytest.mark.ci
 def test_threads_never_overdraw(url, engine):
     with ThreadPoolExecutor(4) as pool:
         moved = pool.map(lambda n: store_on(engine).move(str(n), "ann", "bob", 3), range(8))
     assert (sum(moved), sql(url, BALANCES)) == (3, [(1,), (14,), (0,)])
 
 
+@pytest.mark.ci
 def test_a_session_is_flushed_before_and_expired_afterwards(engine):
     session = scoped_session(sessionmaker(engine, autoflush=False))
     store = store_on(session)
@@ -125,6 +131,7 @@ def test_a_session_is_flushed_before_and_expired_afterwards(engine):
     session.remove()
 
 
+@pytest.mark.ci
 def test_a_session_forgets_a_call_whose_savepoint_is_rolled_back(engine):
     with Session(engine) as session:
         ann = session.get(Wallet, "ann")
@@ -136,6 +143,7 @@ def test_a_session_forgets_a_call_whose_savepoint_is_rolled_back(engine):
         assert (ann.balance, bob.balance) == (10, 5)
 
 
+@pytest.mark.ci
 def test_an_object_is_expired_if_its_subclass_has_a_column_named_like_the_key(tmp_path):
     class Base(DeclarativeBase):
         pass
@@ -168,7 +176,7 @@ def test_a_call_does_not_commit_a_transaction_that_was_begun_with_sql(place):
         connection.exec_driver_sql("ROLLBACK")
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.parametrize("driver", ["asyncpg", "psycopg"])
 def test_asynchronous_sessions_and_connections(driver):
     url = shared().database()
@@ -209,6 +217,7 @@ def test_random_calls_with_all_kinds_of_column_agree_with_memory(url, library):
     in_own_process(comparison.compare_public, library, built(text), url, 400)
 
 
+@pytest.mark.ci
 def test_new_rows_get_the_databases_numbers(url):
     tables = test_row_numbers.shop(url)
     engine = engine_for(url)
@@ -228,6 +237,7 @@ def test_nothing_keeps_the_callers_connection():
     assert not any(one() for one in kept)
 
 
+@pytest.mark.ci
 def test_a_database_in_memory():
     for _ in range(2):
         engine = filled("sqlite://")
@@ -236,6 +246,7 @@ def test_a_database_in_memory():
         engine.dispose()
 
 
+@pytest.mark.ci
 def test_the_mapping_is_checked_again_after_a_migration(url, engine):
     assert store_on(engine).pay("ann", 1)
     sql(url, "ALTER TABLE wallet RENAME TO gone")
@@ -361,6 +372,7 @@ def test_all_callers_have_the_same_constants(shop):
         operations(type(store), shop, shop.database)
 
 
+@pytest.mark.ci
 def test_a_version_that_takes_no_locks_is_kept_out(url, shop):
     old, new = service_in(built(PRIVATE)), built(PUBLIC, PRIVATE)
     identity = "SELECT value FROM shop__store WHERE id = 'identity'"
@@ -377,6 +389,7 @@ def test_a_version_that_takes_no_locks_is_kept_out(url, shop):
     asyncio.run(main())
 
 
+@pytest.mark.ci
 def test_a_version_that_takes_locks_is_kept_out_by_one_that_does_not(url, shop):
     new = service_in(built(PRIVATE, PUBLIC))
     store = adding(shop, built(PUBLIC), most=new.cluster.most)
@@ -402,6 +415,7 @@ def test_equal_keys_have_one_lock():
     assert held[0] == held[1] != set()
 
 
+@pytest.mark.ci
 def test_an_operation_that_counts_nodes_is_refused_where_they_are_unknown():
     def store(text):
         kind = service_in(built(text)).module.StoreOperations
@@ -413,6 +427,7 @@ def test_an_operation_that_counts_nodes_is_refused_where_they_are_unknown():
     assert hasattr(store(private), "add")
 
 
+@pytest.mark.ci
 def test_a_call_takes_over_from_nodes_that_have_indexes(url, shop):
     searching = "    seen: set Key\n    operation count(): int = size(seen)\nrole Front"
     old = PRIVATE.replace("role Front", searching) + "        let n = await Store.count()\n"
@@ -452,6 +467,7 @@ def family(tmp_path, *, enforced):
     return store, lambda: operations(module.OtherOperations, other, engine)
 
 
+@pytest.mark.ci
 def test_a_deletion_must_not_cascade_to_another_service(tmp_path):
     store, other = family(tmp_path, enforced=True)
     store.drop(1)
@@ -460,6 +476,7 @@ def test_a_deletion_must_not_cascade_to_another_service(tmp_path):
         store.drop(2)
 
 
+@pytest.mark.ci
 def test_a_deletion_needs_foreign_keys_to_be_enforced(tmp_path):
     store, _ = family(tmp_path, enforced=False)
     with pytest.raises(CallRefused, match="PRAGMA foreign_keys = ON"):

@@ -115,6 +115,7 @@ def mapping(seed, monkeypatch, *database):
     return unchecked(*database, items=items, boxes=Rows(BOX))
 
 
+@pytest.mark.slow(but=["0"])
 @seeds(2)
 def test_direct_calls_have_the_outcome_of_one_order(seed, monkeypatch):
     service, calls = generated(seed, 64)
@@ -139,6 +140,7 @@ def test_direct_calls_have_the_outcome_of_one_order(seed, monkeypatch):
     assert stored == sorted((key, item.box, item.amount) for key, item in items if item)
 
 
+@pytest.mark.slow
 @seeds(1)
 def test_nodes_run_beside_direct_calls(seed, monkeypatch):
     service, calls = generated(seed, 64)

@@ -8,6 +8,8 @@ from tests.services import test_mapping
 from tests.services.mapped.support import built, in_own_process, service_in, sql, unchecked
 from tests.services.mapped.with_sqlalchemy import engine_for
 
+pytestmark = pytest.mark.ci
+
 url = test_mapping.url
 
 CARDS = """\
@@ -42,12 +44,12 @@ service Store:
 """  # noqa: E501
 
 
-@pytest.mark.ci
+@pytest.mark.regression
 def test_a_deletion_follows_on_delete_or_is_refused_at_once(url):
     in_own_process("tests.services.mapped.django_relations.deletions", url, built(CARDS))
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_inherited_fields_times_and_objects_of_own_classes(url):
     in_own_process("tests.services.mapped.django_relations.fields", url, built(CAFES))
 

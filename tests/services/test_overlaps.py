@@ -120,6 +120,7 @@ def test_workers_pick_different_jobs_at_once():
     assert outcome(("take", (0, HOUR)), ("take", (0, HOUR))) == (1, [2], False)
 
 
+@pytest.mark.slow
 def test_a_paused_claim_holds_up_nothing_that_concerns_other_jobs():
     others = ("add", (0, 4, 0)), ("finish", (0, 3)), ("due_of", (2,))
     job, _, repeated = outcome(("claim", (0, HOUR)), *others)
@@ -191,6 +192,7 @@ def server():
         yield started
 
 
+@pytest.mark.slow(but=["pooled"])
 @pytest.mark.parametrize("pooled", [False, True], ids=["direct", "pooled"])
 def test_workers_wait_for_a_standby_at_the_same_time_and_nobody_is_answered_early(server, pooled):
     def require_standby(name):
@@ -237,6 +239,7 @@ def test_a_write_that_somebody_was_told_of_survives_a_crash(server, told):
     asyncio.run(main())
 
 
+@pytest.mark.regression
 def test_a_time_that_a_call_with_the_service_locked_was_told_survives_a_crash(server):
     async def main():
         url = server.database()
@@ -362,6 +365,7 @@ def test_concurrent_workers_make_a_history_that_the_interpreter_repeats(calls):
     check(records, made)
 
 
+@pytest.mark.slow
 def test_a_history_without_the_comparison_is_refused(monkeypatch):
     monkeypatch.setattr(overlaps, "comparison", lambda *_, **__: [])
     with pytest.raises(AssertionError):

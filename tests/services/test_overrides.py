@@ -21,6 +21,8 @@ from tests.services.test_databases import call, declared
 from tests.services.test_indexes import identity_of
 from tests.upgrade.verified import edited
 
+pytestmark = pytest.mark.ci
+
 STRICTER = changes.OTHER_FEE + "safety small: Shop.total < 100\n"
 WARNING = "the service has been upgraded without a proof"
 
@@ -30,6 +32,7 @@ async def unproved(module, place):
     return await find_unproved(module, cluster, {"Shop": (place.url, Path())}, node_logger("n"))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", PLACES)
 def test_the_state_that_is_checked_is_the_one_after_the_migration(kind, tmp_path):
     versions = modules(tmp_path, ORDERS, changes.MIGRATION, proved=None)
@@ -52,6 +55,7 @@ def test_the_state_that_is_checked_is_the_one_after_the_migration(kind, tmp_path
     on_place(kind, tmp_path, versions, test)
 
 
+@pytest.mark.slow
 def test_a_bucket_takes_an_override(tmp_path, monkeypatch):
     monkeypatch.setattr(bucket, "LEASE", 0.01)
     versions = modules(tmp_path, changes.BUCKET, changes.GROWN_BUCKET, proved=None)
@@ -81,6 +85,7 @@ def record(url):
     return identity_of(url, "orders__shop")["founding"].get("unproved upgrade 1")
 
 
+@pytest.mark.slow
 def test_a_node_checks_the_claims_and_records_the_override(deployed, monkeypatch, capsys):
     url, new = deployed
 
@@ -102,7 +107,7 @@ def test_a_node_checks_the_claims_and_records_the_override(deployed, monkeypatch
         assert [entry["upgrades"] for entry in logged(capsys, WARNING)] == [[record(url)]]
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_the_check_includes_derived_lemmas(tmp_path):
     """The old version has let a negative quantity in, which breaks no claim of the new one."""
     text = STOCK.read_text()
@@ -131,6 +136,7 @@ def test_a_local_cluster_that_is_down_upgrades_its_services(deployed, tmp_path):
     assert "accepted as violated: small" in record(url)
 
 
+@pytest.mark.slow
 def test_later_proofs_need_not_cover_what_came_before_an_override(deployed, tmp_path):
     url, new = deployed
     with start(new, role="Web", services={"Shop": url}, options=HostOptions(unproved_upgrade=True)):

@@ -59,6 +59,7 @@ def pooler():
         yield one
 
 
+@pytest.mark.regression
 def test_nodes_share_a_pool_and_leave_nothing_in_it(pooler):
     url = pooler.url(shared().database())
     # PgBouncer itself gives each client its own `application_name`.
@@ -84,6 +85,7 @@ def test_nodes_share_a_pool_and_leave_nothing_in_it(pooler):
     assert sql(url, "SELECT name FROM pg_prepared_statements") == []
 
 
+@pytest.mark.regression
 @pytest.mark.parametrize(
     ("earlier", "isolation"), [(False, "read committed"), (True, "serializable")]
 )
@@ -122,6 +124,7 @@ def test_what_other_clients_leave_in_the_pool_has_no_effect(pooler, earlier, iso
     assert sql(direct, "SELECT value FROM public.tally__store__total") == [("1",)]
 
 
+@pytest.mark.regression
 @pytest.mark.parametrize("pooled", [False, True], ids=["direct", "pooled"])
 def test_the_url_changes_only_settings_that_are_not_required(pooler, pooled):
     direct = shared().database()
@@ -140,6 +143,7 @@ def test_the_url_changes_only_settings_that_are_not_required(pooler, pooled):
     assert sql(direct, 'SELECT value FROM "My, own".tally__store__total') == [("2",)]
 
 
+@pytest.mark.slow
 def test_a_paused_client_gives_up_its_place_in_the_pool(pooler):
     url = pooler.url(shared().database())
     hasty = with_options(url, "-c idle_in_transaction_session_timeout=500")
@@ -157,6 +161,7 @@ def test_a_paused_client_gives_up_its_place_in_the_pool(pooler):
     asyncio.run(main())
 
 
+@pytest.mark.slow
 def test_a_pooler_that_refuses_options_is_explained():
     with PgBouncer(shared()) as strict:
         url = with_options(strict.url(shared().url()), "-c lock_timeout=7s")
@@ -164,6 +169,7 @@ def test_a_pooler_that_refuses_options_is_explained():
             call(of_text(), url, "add")
 
 
+@pytest.mark.slow
 def test_a_login_that_times_out_points_to_the_poolers_log():
     """PgBouncer stays silent like this if the database does not exist."""
     with socket.create_server(("127.0.0.1", 0)) as silent:
@@ -172,6 +178,7 @@ def test_a_login_that_times_out_points_to_the_poolers_log():
             postgresql._PostgreSQL(conninfo_to_dict(url), []).run([])
 
 
+@pytest.mark.regression
 def test_tables_that_only_the_poolers_session_finds_are_not_ignored(pooler):
     direct = shared().database()
     sql(direct, "CREATE SCHEMA app")
@@ -192,6 +199,8 @@ def pair():
         yield one
 
 
+@pytest.mark.regression(only=["pooled"])
+@pytest.mark.slow(but=["pooled"])
 @pytest.mark.parametrize("pooled", [False, True], ids=["direct", "pooled"])
 def test_no_answer_rests_on_a_commit_that_the_standby_lacks(pair, pooled):
     """Each transaction is seen to wait for the standby. Cancelling that wait commits it locally."""
@@ -226,6 +235,7 @@ def test_no_answer_rests_on_a_commit_that_the_standby_lacks(pair, pooled):
         asyncio.run(main(pooler.url(direct) if pooled else direct))
 
 
+@pytest.mark.slow
 def test_a_call_that_gives_up_on_the_standby_leaves_no_backend(pair, monkeypatch):
     async def main():
         async with opened(variables(), pair.primary.database()) as connection:
@@ -242,6 +252,7 @@ def test_a_call_that_gives_up_on_the_standby_leaves_no_backend(pair, monkeypatch
     asyncio.run(main())
 
 
+@pytest.mark.slow
 def test_a_pooler_that_leads_to_a_standby_is_refused(pair):
     direct = pair.primary.database()
     call(of_text(), with_options(direct, "-c synchronous_commit=remote_apply"), "add")
@@ -252,6 +263,7 @@ def test_a_pooler_that_leads_to_a_standby_is_refused(pair):
         call(of_text(), pooler.url(pair.standby.url(name_of(direct))), "add")
 
 
+@pytest.mark.slow
 def test_without_a_standby_a_read_writes_nothing():
     url = shared().database()
 
@@ -269,6 +281,7 @@ def test_without_a_standby_a_read_writes_nothing():
 # --- schemas, tables and rights ---
 
 
+@pytest.mark.regression
 def test_tables_in_a_later_schema_are_neither_used_nor_ignored():
     url = shared().database()
     assert call(of_text(), url, "add") == 1
@@ -286,6 +299,7 @@ def test_tables_in_a_later_schema_are_neither_used_nor_ignored():
     assert call(of_text(), url, "add") == 2
 
 
+@pytest.mark.regression
 @pytest.mark.parametrize("schema", ["app", '"My app"'])
 def test_a_new_schema_of_the_user_does_not_empty_a_service(schema):
     url = shared().database()
@@ -317,6 +331,8 @@ def guest():
     return url, shared().url(name_of(url), user=user), user
 
 
+@pytest.mark.regression(only=["row security"])
+@pytest.mark.slow(but=["row security"])
 @pytest.mark.parametrize(
     ("take", "give", "message"),
     [
@@ -356,6 +372,7 @@ def test_calls_are_unknown_while_rights_are_missing(guest, take, give, message):
     asyncio.run(main())
 
 
+@pytest.mark.regression
 def test_tables_in_a_schema_that_the_user_cannot_use_are_not_ignored(guest):
     owner, url, user = guest
     sql(owner, f"CREATE SCHEMA spare AUTHORIZATION {user}")
@@ -365,6 +382,7 @@ def test_tables_in_a_schema_that_the_user_cannot_use_are_not_ignored(guest):
         call(of_text(), url, "add")
 
 
+@pytest.mark.regression
 def test_an_unlogged_table_and_a_view_are_refused():
     url = shared().database()
     call(of_text(), url, "add")

@@ -7,6 +7,8 @@ from accordant.prove.solvers.engines import Engines
 
 from tests.compiling import compile_spec
 
+pytestmark = pytest.mark.slow
+
 REAPER = """protocol Reaper
 opaque Key
 request Reap(k: Key)
@@ -117,7 +119,6 @@ safety stays_open: forall f in Db.files: Db.files[f].open
     assert asked == {"exact"}
 
 
-@pytest.mark.ci
 def test_walks_reach_a_bug_that_takes_six_whole_tasks():
     model = compile_spec("tests/services/certificate_revoked_in_use.accord").model
     found = NoveltySearch(model).violation("served_not_revoked", 10)

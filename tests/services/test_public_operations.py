@@ -79,6 +79,8 @@ def verify(tmp_path):
     return verify
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_a_spec_with_only_a_service_offers_all_operations(verify):
     result = verify(ALONE)
     assert result.code == 1
@@ -128,6 +130,7 @@ def test_the_word_counts_in_the_hash():
     assert spec_hash(compile_text(public).protocol) != spec_hash(compile_text(RIGHT + WEB).protocol)
 
 
+@pytest.mark.ci
 def test_the_module_has_a_method_for_each_public_operation():
     assert "Operations" not in code_of(RIGHT + WEB)
     text = (RIGHT + WEB).replace("operation withdraw", "public operation withdraw")

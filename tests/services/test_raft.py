@@ -159,6 +159,7 @@ class Log:
         return await self.snapshots.load(image, files)
 
 
+@pytest.mark.ci
 def test_a_snapshot_has_the_state_of_its_beginning(store, tmp_path):
     log = Log(store)
     (live,) = log.machines
@@ -176,6 +177,7 @@ def test_a_snapshot_has_the_state_of_its_beginning(store, tmp_path):
     assert len(list(tmp_path.iterdir())) > 1
 
 
+@pytest.mark.slow
 def test_a_restored_replica_goes_on_alike(store, tmp_path):
     log, random = Log(store), Random(1)
     for step in range(120):
@@ -187,6 +189,7 @@ def test_a_restored_replica_goes_on_alike(store, tmp_path):
     assert all(log.state(one) == log.state(log.machines[0]) for one in log.machines)
 
 
+@pytest.mark.slow
 def test_a_large_snapshot_lets_the_node_work(store, tmp_path, monkeypatch):
     monkeypatch.setattr("accordant_runtime.replicated.spec_services.snapshots._SLICE", 0)
     log = Log(store)
@@ -255,7 +258,7 @@ print([log.call("take") for _ in range(8)])
 """
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_picks_do_not_depend_on_the_hash_seed(store):
     command = [sys.executable, "-c", PICKS, store.__file__]
     found = {
@@ -266,6 +269,7 @@ def test_picks_do_not_depend_on_the_hash_seed(store):
     assert found.pop().startswith(b"[[[['a', 'aa', 'za'], ")
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("app", "message"),
     [
@@ -358,7 +362,7 @@ def test_a_call_runs_once_and_a_read_is_never_stale(store, tmp_path):
     on_site(tmp_path, test)
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_the_clock_neither_jumps_nor_stalls_with_a_new_leader(store, tmp_path):
     async def test(site):
         servers = await site.servers(store)
@@ -378,7 +382,7 @@ def test_the_clock_neither_jumps_nor_stalls_with_a_new_leader(store, tmp_path):
     on_site(tmp_path, test)
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_callers_of_another_state_are_refused(store, tmp_path, monkeypatch):
     other = build(tmp_path, "other", NEWER)
     bank = load("bank_transfer")
@@ -415,6 +419,7 @@ def test_callers_of_another_state_are_refused(store, tmp_path, monkeypatch):
     on_site(tmp_path, test)
 
 
+@pytest.mark.regression
 @pytest.mark.ci
 def test_a_caller_notices_a_restored_backup(store, tmp_path):
     def stop(reason):
@@ -528,7 +533,7 @@ async def restart(servers, id, *modules):
     await servers.restart(id)
 
 
-@pytest.mark.ci_cases("stop")
+@pytest.mark.slow
 @pytest.mark.parametrize("proved", ["stop", "rolling"])
 def test_an_upgrade_waits_for_all_servers(tmp_path, monkeypatch, proved):
     old = build(tmp_path, "old", STORE)
@@ -570,7 +575,7 @@ def test_an_upgrade_waits_for_all_servers(tmp_path, monkeypatch, proved):
     on_site(tmp_path, test)
 
 
-@pytest.mark.slow
+@pytest.mark.ci
 def test_a_bucket_lists_what_an_earlier_version_has_put(tmp_path):
     text = (
         "protocol Files\ncounter Seq\nrequest Go(at: Seq)\nservice Table: Bucket of Seq to bool\n"
@@ -591,7 +596,7 @@ def test_a_bucket_lists_what_an_earlier_version_has_put(tmp_path):
     on_site(tmp_path, test)
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_new_member_gets_a_snapshot_under_tls(store, tmp_path):
     async def test(site):
         servers = await site.servers(store, nodes=1, tls=True, log_bytes=1)
@@ -616,7 +621,7 @@ def test_a_new_member_gets_a_snapshot_under_tls(store, tmp_path):
     on_site(tmp_path, test)
 
 
-@pytest.mark.slow
+@pytest.mark.ci
 @pytest.mark.parametrize("tls", [False, True])
 def test_a_start_without_servers_of_a_service_is_refused(store, tls, tmp_path, monkeypatch):
     async def test(site):
@@ -714,7 +719,7 @@ def test_two_banks_keep_their_sum_through_the_loss_of_each_leader(tmp_path):
 # --- the manual ----------------------------------------------------------------------------------
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_the_manual_runs_two_banks_and_restores_a_backup(tmp_path):
     up = block(PAGE, "sh", "cluster up").splitlines()
     backup = block("docs/operators/restore.md#services-on-raft", "sh", "nightly").splitlines()

@@ -104,11 +104,12 @@ def spec_of(random, searches):
     return text + "".join(f"        await Store.{name}(x, y, o)\n" for name in names)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "seed",
     [
-        pytest.param(0, marks=pytest.mark.ci),
-        *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(1, 6)),
+        0,
+        *(seed for seed in range(1, 6)),
     ],
 )
 def test_indexed_and_scanning_searches_agree(seed, monkeypatch):

@@ -77,13 +77,14 @@ def mutate(monkeypatch, function, before, after):
     monkeypatch.setattr(function, "__code__", names[function.__name__].__code__)
 
 
+@pytest.mark.ci
 def test_the_engines_agree():
     outcomes = [examine(seed, ["code"] * (seed == 0)) for seed in range(3)]
     assert [outcome.findings for outcome in outcomes] == [[], [], []]
     assert sum(outcome.counts["steps compared: answered"] for outcome in outcomes) > 5
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", SEEDS)
 def test_all_checks_pass_on_the_seeds_that_catch_mutants(seed):
     outcome = examine(seed, SHARES)
@@ -91,6 +92,7 @@ def test_all_checks_pass_on_the_seeds_that_catch_mutants(seed):
 
 
 @pytest.mark.ci
+@pytest.mark.slow(but=["a local is not saved", "late effects are forgotten"])
 @pytest.mark.parametrize("name", MUTANTS)
 def test_a_mutant_of_the_rewrite_is_caught(name, monkeypatch):
     mutate(monkeypatch, *MUTANTS[name])
@@ -98,7 +100,7 @@ def test_a_mutant_of_the_rewrite_is_caught(name, monkeypatch):
     assert next(findings, "none").startswith(("the model lacks", "the interpreter lacks"))
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", OUTLINE_SEEDS)
 def test_the_engines_agree_on_true_and_false_outlines(seed):
     outcome = examine(seed, ("prover", "unchanged"), outlines=True)
@@ -107,6 +109,7 @@ def test_the_engines_agree_on_true_and_false_outlines(seed):
 
 
 @pytest.mark.ci
+@pytest.mark.slow(but=["an outline ends at an inner block"])
 @pytest.mark.parametrize("name", OUTLINE_MUTANTS)
 def test_a_mutant_of_outlines_is_caught(name, monkeypatch):
     mutate(monkeypatch, *OUTLINE_MUTANTS[name])
@@ -115,6 +118,8 @@ def test_a_mutant_of_outlines_is_caught(name, monkeypatch):
     assert finding.startswith(("invariant at line", "outlines change the code"))
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_an_output_keeps_the_value_of_a_local_that_the_next_pass_binds_again():
     text = """protocol P
 request Go

@@ -53,6 +53,8 @@ def skew():
     return module_of(compile_text(SKEW).protocol)
 
 
+@pytest.mark.regression(only=["0-False"])
+@pytest.mark.slow(only=["1-True"])
 @pytest.mark.parametrize(("seed", "earlier"), [(0, False), (1, True)])
 def test_check_adapter_finds_isolation_that_is_too_weak(seed, earlier, monkeypatch):
     def check():
@@ -99,6 +101,7 @@ def test_a_call_that_has_missed_a_write_is_recorded_before_it(paused, overtaking
     assert "".join(arguments[0] for _, arguments, *_ in records[-2:]) == order
 
 
+@pytest.mark.slow
 def test_numbered_records_of_an_earlier_release_keep_their_places():
     service = declared(skew())
     url = created(service, earlier=True)
@@ -121,9 +124,8 @@ def test_numbered_records_of_an_earlier_release_keep_their_places():
         assert [arguments[0] for _, arguments, *_ in asyncio.run(main())] == list("abcd")
 
 
-@pytest.mark.parametrize(
-    ("keys", "calls"), [(8, 60), pytest.param(3, 1000, marks=pytest.mark.slow)]
-)
+@pytest.mark.slow
+@pytest.mark.parametrize(("keys", "calls"), [(8, 60), (3, 1000)])
 def test_the_records_of_concurrent_calls_repeat_their_results(keys, calls):
     service, url, random = variables(), shared().database(), Random(0)
     operations = list(service.operations.values())
@@ -167,6 +169,7 @@ def test_the_records_of_concurrent_calls_repeat_their_results(keys, calls):
     assert entries_of(service, service.code(rows.values())) == entries_of(service, state.code)
 
 
+@pytest.mark.regression
 @pytest.mark.parametrize("amount", [0, 1])
 def test_a_final_state_may_lack_an_entry_only_if_that_has_its_initial_value(amount):
     service = variables()

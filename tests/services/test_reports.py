@@ -58,6 +58,7 @@ def steps(out):
     return re.findall(r"^ +\d+\. (.*)", out, re.MULTILINE)
 
 
+@pytest.mark.ci
 def test_a_late_effect_is_shown_as_late(tmp_path, capsys):
     text = (
         LATE.read_text()
@@ -83,6 +84,7 @@ scenario late:
     assert "happens (4 steps)" in out
 
 
+@pytest.mark.slow
 def test_simulate_shows_lists_in_brackets(tmp_path, capsys, monkeypatch):
     (path := tmp_path / "p.accord").write_text(
         """protocol P
@@ -108,6 +110,7 @@ safety never: Worker.pair is none
     assert ".pair = some ([7, 8], 1)" in out
 
 
+@pytest.mark.ci
 def test_all_formats_have_the_same_steps(tmp_path, capsys):
     page, itf = tmp_path / "p.html", tmp_path / "itf"
     out = verified(tmp_path, capsys, LATE.read_text(), "--json", "--report", page, "--itf", itf)
@@ -201,6 +204,7 @@ def test_an_answer_with_an_output_keeps_its_place():
     assert shown[3] == "a: line 13: await Lock.acquire() → true (it ran in step 2)"
 
 
+@pytest.mark.slow
 def test_a_lasso_counts_the_steps_that_are_shown(tmp_path, capsys):
     claim = "eventually done when stable: requested Go leads to output Done\n"
     out = verified(tmp_path, capsys, LOCK + claim)
@@ -209,7 +213,7 @@ def test_a_lasso_counts_the_steps_that_are_shown(tmp_path, capsys):
     assert re.search(rf"steps \d+ to {len(steps(out))} repeat", out)
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_history_counts_the_steps_that_are_shown(tmp_path, capsys):
     text = """protocol P
 request Add
@@ -240,6 +244,7 @@ role Client never crashes:
         assert shown[int(last) - 1].startswith(f"{node}: line 18: await Cell.put()")
 
 
+@pytest.mark.ci
 def test_a_failed_induction_is_written_as_formulas():
     text = """protocol P
 opaque Job
@@ -273,6 +278,7 @@ invariant waits: forall w: Worker, j: Job: w.Run.awaits[j] = Jobs.finish implies
         model_of(f"{text}invariant pasted: forall w1: Worker, j0: Job: {' and '.join(before)}\n")
 
 
+@pytest.mark.slow
 def test_an_await_that_is_never_reached_is_one_note(tmp_path, capsys):
     text = """protocol P
 request Go
@@ -293,6 +299,7 @@ invariant idle: forall w: Worker: w.Go.awaits = none
     assert "\nproved: P" in out
 
 
+@pytest.mark.ci
 def test_a_path_with_calls_becomes_a_scenario(capsys, monkeypatch):
     words = "open\ndelayed\nunknown\nruns\nanswered\nlate\nscenario late\n"
     monkeypatch.setattr("sys.stdin", io.StringIO(words))

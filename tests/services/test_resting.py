@@ -83,6 +83,7 @@ def hints(monkeypatch):
     return given
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("delay", [0, 300], ids=["a write", "the time"])
 def test_an_idle_node_writes_nothing_until_its_answer_changes(url, hints, delay):  # noqa: F811
     async def main():
@@ -99,6 +100,7 @@ def test_an_idle_node_writes_nothing_until_its_answer_changes(url, hints, delay)
     asyncio.run(main())
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("role", ["Counting", "Impatient"])
 def test_a_pass_that_counts_or_reads_the_clock_is_not_skipped(role, tmp_path):
     async def main():

@@ -11,6 +11,8 @@ from tests.compiling import compile_text
 from tests.manual import ROOT, block, shell_in
 from tests.servers.postgresql import PASSWORD, USER, PostgreSQL, wait_until
 
+pytestmark = pytest.mark.slow
+
 PAGE = "docs/operators/restore.md#postgresql"
 SPEC = ROOT / "compiler/accordant/library/starters/jobs.accord"
 PATIENCE = 60
@@ -74,8 +76,6 @@ def deployment(tmp_path):
         yield Deployment(server, shell)
 
 
-@pytest.mark.ci
-@pytest.mark.slow
 def test_a_restore_brings_back_the_services_and_the_waiting_requests(deployment):
     with deployment.node("Front"):
         pass
@@ -96,8 +96,6 @@ def test_a_restore_brings_back_the_services_and_the_waiting_requests(deployment)
     assert len(deployment.sql("SELECT 1 FROM jobs__database__done")) == 3
 
 
-@pytest.mark.ci
-@pytest.mark.slow
 def test_a_restore_that_meets_a_table_restores_nothing(deployment):
     with deployment.node("Front"):
         deployment.back_up("jobs")
@@ -111,8 +109,6 @@ def test_a_restore_that_meets_a_table_restores_nothing(deployment):
     assert tables == [("jobs__front__requests",)]
 
 
-@pytest.mark.ci
-@pytest.mark.slow
 def test_the_audit_names_dumps_of_different_moments_as_a_cause(deployment):
     deployment.finish("first")
     deployment.back_up("payments")

@@ -50,6 +50,7 @@ def call_during_migration(url, place, statements, *words):
     return asyncio.run(main())
 
 
+@pytest.mark.regression
 @pytest.mark.parametrize("table", ["items", "shop__store__total"])
 def test_a_call_sees_the_rows_of_a_table_that_is_being_rewritten(table):
     url = shared().database()
@@ -60,6 +61,7 @@ def test_a_call_sees_the_rows_of_a_table_that_is_being_rewritten(table):
     assert answer == (5 if table == "items" else 1)
 
 
+@pytest.mark.regression
 def test_a_query_that_is_repeated_sees_the_rows_of_a_table_that_is_being_rewritten():
     url = shared().database()
     sql(url, ITEMS, "INSERT INTO items VALUES ('a', 1)")
@@ -68,6 +70,7 @@ def test_a_query_that_is_repeated_sees_the_rows_of_a_table_that_is_being_rewritt
         assert query() == during_migration(url, [rewrite("items")], query) == [[("a",)]]
 
 
+@pytest.mark.regression
 @pytest.mark.parametrize("table", ["items", "shop__store__stock"])
 def test_a_reader_sees_the_rows_of_a_table_that_is_being_rewritten(table):
     url = shared().database()
@@ -78,6 +81,7 @@ def test_a_reader_sees_the_rows_of_a_table_that_is_being_rewritten(table):
     assert code.stock == {"a": -5}
 
 
+@pytest.mark.regression
 def test_a_call_gives_way_to_a_migration_of_several_tables():
     url = shared().database()
     found = reflected(url, ITEMS, "CREATE TABLE open (id text PRIMARY KEY)")
@@ -87,6 +91,7 @@ def test_a_call_gives_way_to_a_migration_of_several_tables():
     assert call_during_migration(url, tables, statements, "add", ("a", 1)) == 1
 
 
+@pytest.mark.slow
 def test_a_start_gives_way_to_a_migration_of_several_tables():
     url = shared().database()
     found = reflected(url, ITEMS, "CREATE TABLE open (id text PRIMARY KEY)")

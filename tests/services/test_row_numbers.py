@@ -165,6 +165,7 @@ def test_one_type_has_one_sequence(sqlite):
     assert "declare an opaque type for each" in refusal(shop(sqlite), text)
 
 
+@pytest.mark.ci
 def test_an_operation_that_is_not_public_draws_no_number(sqlite):
     text = f"{ORDERS}role Web:\n    async on start: await Store.place()\n"
     [outcome] = results(shop(sqlite), ("place",), text=text)
@@ -179,6 +180,8 @@ def test_other_stores_draw_uuids(sqlite):
     assert len({UUID(one) for one in asyncio.run(main())}) == 3
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_a_caller_may_have_named_a_number_before_it_is_drawn(verify):
     result = verify(NAMING.format("public "))
     assert result.code == 1
@@ -213,6 +216,7 @@ role Worker single never crashes:
 """
 
 
+@pytest.mark.ci
 def test_the_end_of_the_numbers_refutes_no_possibility(verify):
     assert verify(f"{ROWS}possible three: {THREE}\n", "--size", "Id=2").code == 0
 
@@ -227,6 +231,7 @@ def test_a_state_that_no_number_helps_is_stuck(verify, guard, goal):
     assert verify(text).code == 1
 
 
+@pytest.mark.ci
 def test_a_call_that_lacks_a_number_lets_no_claim_pass():
     """The goal is missed only by a second row, for which this instance has no number."""
     text = ROWS.replace("add():", "add(): bool:") + "        return size(rows) < 2\n"

@@ -119,6 +119,7 @@ def instance(file):
     return json.loads(text)["instance"]
 
 
+@pytest.mark.ci
 @both
 def test_each_group_has_its_own_state_and_more_can_be_added(spec):
     with node(spec, a="a", b="b") as client:
@@ -134,6 +135,7 @@ def test_each_group_has_its_own_state_and_more_can_be_added(spec):
     assert rows("b", "SELECT key FROM tally__store__seen") == [('["b","z"]',)]
 
 
+@pytest.mark.ci
 @both
 def test_a_new_node_cannot_mix_up_the_instances(spec):
     opens(spec, a="a", b="b")
@@ -151,6 +153,7 @@ def test_a_new_node_cannot_mix_up_the_instances(spec):
     opens(spec, a="a", b="b")
 
 
+@pytest.mark.slow
 def test_the_groups_refuse_an_empty_directory():
     opens(WITH_DIRECTORY, a="a")
     with pytest.raises(ServiceError, match="Directory: this Store has been used with"):
@@ -158,6 +161,7 @@ def test_the_groups_refuse_an_empty_directory():
     assert not Path("empty.db").exists()
 
 
+@pytest.mark.ci
 def test_a_nodes_data_remembers_an_added_group():
     with node(ALONE, "n") as client:
         client.add_group("Store", "a", url("a"))
@@ -166,6 +170,7 @@ def test_a_nodes_data_remembers_an_added_group():
         opens(ALONE, "n", a="empty")
 
 
+@pytest.mark.ci
 @both
 def test_one_of_two_rivals_gets_a_name(spec):
     async def race():
@@ -182,6 +187,7 @@ def test_one_of_two_rivals_gets_a_name(spec):
     asyncio.run(race())
 
 
+@pytest.mark.slow
 @both
 def test_a_group_is_replaced_only_on_purpose(spec):
     opens(spec, "n", a="a", b="b")
@@ -217,6 +223,7 @@ def test_a_late_witness_records_a_group_that_is_about_to_open(monkeypatch):
         opens(ALONE, a="a", b="empty")
 
 
+@pytest.mark.ci
 @both
 def test_a_group_that_was_down_is_checked_when_it_is_back(spec, down):
     opens(spec, a="a", b="b", c="c")
@@ -228,6 +235,7 @@ def test_a_group_that_was_down_is_checked_when_it_is_back(spec, down):
     assert not Path("empty.db").exists()
 
 
+@pytest.mark.ci
 def test_a_group_that_loses_its_state_stops_no_other():
     with node(ALONE, a="a", b="b") as client:
         Path("a.db").unlink()
@@ -235,6 +243,8 @@ def test_a_group_that_loses_its_state_stops_no_other():
         assert [add(client, group) for group in "abca"] == [None, 1, 1, None]
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 @pytest.mark.parametrize("was_down", [False, True])
 def test_an_old_node_stops_once_a_group_excludes_its_version(tmp_path, down, was_down):
     old = build(tmp_path, "old", ALONE)
@@ -248,6 +258,7 @@ def test_an_old_node_stops_once_a_group_excludes_its_version(tmp_path, down, was
             add(client, "a")
 
 
+@pytest.mark.ci
 def test_a_node_stops_if_a_late_witness_contradicts_a_group_in_use(down):
     opens(ALONE, a="a", b="b")
     down.add(url("a"))
@@ -257,6 +268,7 @@ def test_a_node_stops_if_a_late_witness_contradicts_a_group_in_use(down):
             add(client, "a")
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("kind", ["postgresql", "raft"])
 @pytest.mark.parametrize("is_silent", [False, True])
 def test_a_server_that_is_down_holds_up_nothing_else(monkeypatch, kind, is_silent):
@@ -277,6 +289,7 @@ def test_a_server_that_is_down_holds_up_nothing_else(monkeypatch, kind, is_silen
             assert add(client, "b") == 1
 
 
+@pytest.mark.ci
 def test_an_enum_names_the_groups_and_an_adapter_is_told_its_group():
     class Adapter:
         def add(self, group, key):
@@ -326,6 +339,7 @@ NEWER = edited(
 )
 
 
+@pytest.mark.slow
 def test_each_group_is_upgraded_read_and_indexed_by_itself(tmp_path):
     old = build(tmp_path, "old", ALONE)
     new = build(tmp_path, "new", NEWER, "old")
@@ -342,6 +356,7 @@ def test_each_group_is_upgraded_read_and_indexed_by_itself(tmp_path):
     assert rows("a", f'SELECT * FROM "{views[0][0]}"') == [("a", "k", 1)]
 
 
+@pytest.mark.slow
 def test_an_override_checks_all_groups_together(tmp_path):
     old = build(tmp_path, "old", ALONE)
     new = build(tmp_path, "new", NEWER, "old", proved=None)
@@ -406,6 +421,8 @@ def overriding(places, *more):
     return run("node", "new.py", "--role", "Front", "--unproved-upgrade", *services, *more)
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_an_override_needs_every_recorded_group(quota, down):
     result = overriding(quota_places("a"))
     assert (result.code, "Usage.b has no URL" in result.err) == (2, True)
@@ -426,6 +443,8 @@ def test_an_override_needs_every_recorded_group(quota, down):
     assert overriding(quota_places("a"), *advised).code == 0
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_a_late_group_is_checked_with_the_services_that_are_upgraded_already(quota):
     options = HostOptions(unproved_upgrade=True)
     with (
@@ -437,6 +456,8 @@ def test_a_late_group_is_checked_with_the_services_that_are_upgraded_already(quo
     assert (result.code, "violates within" in result.err) == (2, True)
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_services_are_checked_together_although_another_node_is_not_at_hand(quota):
     nodes = '[nodes.{0}]\nrole = "Front"\naddress = "127.0.0.1:{1}"\n'.format
     Path("cluster.toml").write_text(f'protocol = "Quota"\n{nodes("f", 1)}{nodes("g", 2)}')

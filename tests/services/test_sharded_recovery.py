@@ -106,7 +106,7 @@ def test_a_move_is_finished_after_its_mover_has_died(operation, accordant_simula
     accordant_simulator(MODULE, body, nodes=NODES, check=False)
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_documents_receipts_pauses_and_the_layout(accordant_simulator):
     async def body(cluster):
         client = Client(cluster)

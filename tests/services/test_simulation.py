@@ -172,7 +172,7 @@ class Deaf:
         raise AssertionError(f"the application was asked {question}")
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["commit", "jobs", "every_form"])
 def test_runs_under_all_faults_are_runs_of_the_model(built: Any, name: str) -> None:
     one, counts = built(name), Counter[str]()
@@ -203,6 +203,7 @@ def test_without_faults_every_call_is_answered(built: Any) -> None:
     assert len({told.output.file for told in run.outputs}) == len(run.outputs) > 5
 
 
+@pytest.mark.slow
 def test_partitions_alone_make_outcomes_unknown(built: Any) -> None:
     one = built("commit")
     run = simulate(one.module, one.cluster, 0, steps=300, faults=Faults(partition_interval=50))
@@ -223,6 +224,8 @@ def test_a_call_can_land_after_its_caller_has_restarted(built: Any) -> None:
     assert found
 
 
+@pytest.mark.ci
+@pytest.mark.slow(but=["picking-20-3-needed3"])
 @pytest.mark.parametrize(
     ("name", "seeds", "length", "needed"),
     [
@@ -252,7 +255,7 @@ def test_bugs_are_found_and_shrunk(
     assert monitor.violations[0].name == found.violation.name
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["commit_retries", "late", "picking"])
 def test_a_counterexample_runs_on_the_code(built: Any, name: str) -> None:
     one = built(name)
@@ -351,6 +354,7 @@ def phases(one: Built, claim: str, seeds: int, steps: int) -> list[Any]:
     return found
 
 
+@pytest.mark.ci
 def test_a_stable_phase_answers_every_call(built: Any) -> None:
     one = built("jobs")
     runs = phases(one, "ends", 5, 60)
@@ -367,6 +371,8 @@ def test_polling_lets_time_pass(built: Any, name: str, ending: str) -> None:
     assert {run.ending for run in runs} == {ending}
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("name", "ends"), [("giving_up", {"met"}), ("insisting", {"met", "cycling"})]
 )
@@ -385,6 +391,7 @@ def test_finished_tasks_leave_no_entries(built: Any) -> None:
             assert all(site.value != "none" for site in code.submit_awaits.values())
 
 
+@pytest.mark.slow
 def test_a_module_names_hidden_things_as_python_does(built: Any) -> None:
     one = built("every_form")
     assert renamed(one.one.protocol) == []
@@ -392,7 +399,7 @@ def test_a_module_names_hidden_things_as_python_does(built: Any) -> None:
     assert one.module.FIXED_ROLES.keys() == one.module.SERVICES.keys() == {"Log", "Registry"}
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_hypothesis_drives_calls(built: Any) -> None:
     one, seen = built("commit"), set[str]()
     machine: Any = protocol_machine(one.module, one.cluster, one.model)
@@ -425,7 +432,7 @@ def test_a_node_answers_fresh_itself(built: Any) -> None:
     assert bridge.answer(module.FreshId()) != bridge.answer(module.FreshId())
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_reports_are_in_the_terms_of_the_spec(built: Any, capsys: Any, tmp_path: Path) -> None:
     page, options = tmp_path / "page.html", ["--seeds", "1", "--steps", "40", "--jobs", "1"]
     main(
@@ -438,7 +445,7 @@ def test_reports_are_in_the_terms_of_the_spec(built: Any, capsys: Any, tmp_path:
         assert not any(hidden in shown for hidden in ("Writer.Table", "_of_writer", ".returns"))
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.parametrize("mode", ["rolling", "stop"])
 def test_calls_outlast_upgrades(mode: str, capsys: Any, tmp_path: Path) -> None:
     old, new = SPECS / "commit.accord", tmp_path / "new.accord"

@@ -29,6 +29,8 @@ SKIPS = {
 }
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 @pytest.mark.parametrize("case", SKIPS)
 def test_an_element_is_read_only_if_the_loop_reaches_it(case, tmp_path):
     leaving = loop(*SKIPS[case], "await sleep(1)", "break")
@@ -36,6 +38,9 @@ def test_an_element_is_read_only_if_the_loop_reaches_it(case, tmp_path):
     assert validation(leaving) == "validated"
 
 
+@pytest.mark.regression(only=["unused let"])
+@pytest.mark.ci
+@pytest.mark.slow(only=["test"])
 @pytest.mark.parametrize(
     "lines",
     [SKIPS["range"], ("i in range(3)", "let x = xs[i]", "if i = 2: continue")],

@@ -135,6 +135,8 @@ class Delays:
             slot.value = plain
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 @pytest.mark.parametrize(("delayed", "other"), [(Node, Node), (Node, Program), (Program, Node)])
 def test_a_delayed_checkpoint_loses_no_commit(path, monkeypatch, delayed, other):
     """This is the schedule of the WAL-reset bug, which SQLite has before 3.51.3."""
@@ -180,6 +182,7 @@ def test_it_loses_none_with_an_sqlite_that_has_the_bug():
     subprocess.run(command, env=os.environ | {"LD_PRELOAD": os.environ["OLD_SQLITE"]}, check=True)
 
 
+@pytest.mark.slow
 def test_the_log_stays_short_and_a_reader_holds_up_nothing(path):
     log = path.with_name("s.db-wal")
     with closing(Node(path)) as a, closing(Node(path)) as b:

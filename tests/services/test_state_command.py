@@ -21,6 +21,8 @@ from tests.services import changes, test_views
 from tests.services.test_change_deployments import PLACES, modules, on_place
 from tests.services.test_databases import declared, sql
 
+pytestmark = pytest.mark.ci
+
 BUCKETS = ["directory", pytest.param("s3", marks=pytest.mark.ci)]
 FILE = {"kind": "Plain", "size": 1}
 
@@ -71,6 +73,7 @@ def test_every_variable_is_printed(kind, tmp_path):
     on_place(kind, tmp_path, [module], test)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", [*BUCKETS, *PLACES])
 def test_a_newer_module_upgrades_nothing_and_an_unused_place_stays_so(kind, tmp_path, request):
     old, new = modules(tmp_path, changes.BUCKET, changes.GROWN_BUCKET, proved="stop")
@@ -121,7 +124,7 @@ def test_payloads_are_decoded_and_parameters_come_from_the_place(tmp_path):
     assert [value for _, _, value in state(module, url)] == printed
 
 
-@pytest.mark.parametrize("kind", ["sqlite", pytest.param("postgresql", marks=pytest.mark.ci)])
+@pytest.mark.parametrize("kind", ["sqlite", "postgresql"])
 def test_a_write_between_two_tables_is_not_seen(kind, tmp_path, monkeypatch):
     module = build(tmp_path, "orders", changes.ORDERS)
     url = f"sqlite:///{tmp_path}/s.db" if kind == "sqlite" else shared().database()
@@ -143,7 +146,7 @@ def test_a_write_between_two_tables_is_not_seen(kind, tmp_path, monkeypatch):
     assert ("total", [], 99) in state(module, url)
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_the_right_to_read_suffices_on_postgresql(tmp_path):
     module = build(tmp_path, "orders", changes.ORDERS)
     url = shared().database()
@@ -184,6 +187,7 @@ def test_a_bucket_is_read_again_while_it_changes(ends, tmp_path, monkeypatch):
         assert (result.code, result.out, "keeps changing" in result.err) == (3, "", True)
 
 
+@pytest.mark.slow(but=["Nothing-*", "Shop-raft:missing.toml-missing.toml"])
 @pytest.mark.parametrize(
     ("service", "url", "message"),
     [

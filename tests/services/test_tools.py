@@ -43,7 +43,7 @@ def place(marked: str) -> types.Position:
     return at(SPEC.replace(marked.replace("¦", ""), marked, 1))[1]
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_certificate_with_inferred_lemmas_about_tasks() -> None:
     Path("files.accord").write_text(FILES.partition("invariant")[0])
     assert run("verify", "files.accord", "--jobs", "1", "--certificate", "proof.json").code == 0
@@ -57,6 +57,7 @@ def test_a_certificate_with_inferred_lemmas_about_tasks() -> None:
     assert run(*check).code != 0
 
 
+@pytest.mark.ci
 def test_the_export_has_valid_identifiers() -> None:
     """`tests/export` compares the states with those of TLC."""
     Path("files.accord").write_text(FILES)
@@ -109,6 +110,7 @@ def test_a_bucket_is_declared_in_the_library() -> None:
     assert {one.span.source.path for one in wrong.diagnostics} == {"spec.accord"}
 
 
+@pytest.mark.slow
 def test_every_name_can_be_changed() -> None:
     Path("spec.accord").write_text(SPEC)
     test_names.test_a_spec_means_the_same_with_all_its_names_changed(Path("spec.accord"))

@@ -34,6 +34,8 @@ from tests.services.test_check_adapter import NOTES, Idle
 from tests.services.test_databases import COUNTER, having
 from tests.upgrade.versions import versions
 
+pytestmark = pytest.mark.ci
+
 TABLE, TABLE_SPEC = ROOT / "generated/table_commit.py", ROOT / "specs/table_commit.accord"
 PATIENCE = 90
 NEVER = 1e6
@@ -224,13 +226,10 @@ MATRIX = [
     *((name, kind) for name in TWINS for kind in ("sqlite", "postgresql", "raft")),
     *(("bucket_log", kind) for kind in ("directory", "s3")),
 ]
-LOCAL = [("table_commit", "sqlite"), ("job_queue", "sqlite"), ("bucket_log", "directory")]
 
 
-@pytest.mark.parametrize(
-    ("name", "kind"),
-    [pytest.param(*c, marks=pytest.mark.ci if c in LOCAL else pytest.mark.slow) for c in MATRIX],
-)
+@pytest.mark.slow
+@pytest.mark.parametrize(("name", "kind"), MATRIX)
 def test_a_flawed_twin_is_caught(built, request, name, kind):
     twin, lead, claim = TWINS[name]
     data = on(kind, request, built(twin)[0], lambda cluster, _: lead(cluster))
@@ -325,7 +324,6 @@ def test_a_call_that_lands_after_the_final_read_is_no_loss(built, request, tmp_p
 # --- places that lose writes -----------------------------------------------------------------
 
 
-@pytest.mark.ci
 def test_a_database_that_goes_back_has_lost_its_later_writes(built, tmp_path):
     database = tmp_path / "TableCommit.Table.db"
 
@@ -342,9 +340,10 @@ def test_a_database_that_goes_back_has_lost_its_later_writes(built, tmp_path):
     assert "Table: 6 calls acknowledged, 0 unknown, at least 2 lost" in result.out
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "kind",
-    [pytest.param("directory", marks=pytest.mark.ci), pytest.param("s3", marks=pytest.mark.slow)],
+    ["directory", "s3"],
 )
 def test_a_bucket_that_loses_an_object_is_caught(built, request, tmp_path, kind):
     async def body(cluster, place):
@@ -405,7 +404,6 @@ def edit(path, old, new):
     path.write_text(text.replace(old, new, 1))
 
 
-@pytest.mark.ci
 def test_unknown_calls_may_or_may_not_have_run(data):
     code, report = check(data)
     assert (code, report["left_out"]) == (0, {})
@@ -413,7 +411,6 @@ def test_unknown_calls_may_or_may_not_have_run(data):
     assert report["calls"] == {"Table": counts}
 
 
-@pytest.mark.ci
 def test_a_call_may_land_after_its_caller_has_died(data):
     trace = data / "traces/w1.trace"
     trace.write_text(trace.read_text().rpartition('{"step":{"step":"unknown"')[0])
@@ -421,7 +418,6 @@ def test_a_call_may_land_after_its_caller_has_died(data):
     assert (code, report["calls"]["Table"]["late"]) == (0, 1)
 
 
-@pytest.mark.ci
 @pytest.mark.parametrize(
     ("file", "old", "new", "kind", "detail"),
     [
@@ -441,7 +437,7 @@ def test_a_deviation_is_found(data, file, old, new, kind, detail):
     assert detail in report["detail"]
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_without_the_final_state_nothing_is_known(data):
     (data / "traces/Table.state").unlink()
     code, report = check(data)
@@ -450,7 +446,6 @@ def test_without_the_final_state_nothing_is_known(data):
     assert check(data, "--service", f"Table=sqlite:///{data}/TableCommit.Table.db")[0] == 0
 
 
-@pytest.mark.ci
 def test_a_place_that_was_used_before_gives_no_verdict(data, tmp_path):
     url = f"sqlite:///{data}/TableCommit.Table.db"
     drive(TABLE, tmp_path / "second", publish, services={"Table": url})
@@ -464,7 +459,7 @@ def test_a_place_that_was_used_before_gives_no_verdict(data, tmp_path):
     assert "Table has been used before" in result.err
 
 
-@pytest.mark.ci
+@pytest.mark.regression
 def test_another_place_is_not_taken_for_the_final_state(data):
     with pytest.raises(ClusterFailure):
         drive(TABLE, data, publish, services={"Table": f"sqlite:///{data}/other.db"})
@@ -472,7 +467,6 @@ def test_another_place_is_not_taken_for_the_final_state(data):
     assert check(data)[0] == 3
 
 
-@pytest.mark.ci
 def test_nodes_without_a_cluster_file_are_checked(tmp_path):
     module, url = load(TABLE), f"sqlite:///{tmp_path}/table.db"
     (tmp_path / "traces").mkdir()
@@ -488,7 +482,7 @@ def test_nodes_without_a_cluster_file_are_checked(tmp_path):
     assert (code, report["calls"]["Table"]["acknowledged"]) == (0, 6)
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_second_run_continues_the_first(data):
     async def body(cluster):
         assert check(data)[0] == 3  # the earlier final state is no longer final
@@ -499,7 +493,6 @@ def test_a_second_run_continues_the_first(data):
     assert (code, report["calls"]["Table"]["acknowledged"]) == (0, 11)
 
 
-@pytest.mark.ci
 def test_a_run_without_an_answered_call_does_not_pass(tmp_path):
     async def body(cluster):
         await cluster.set_call_faults("w1", lost=1)
@@ -540,7 +533,7 @@ safety kept: forall i: Id, c: Colour: output Got(i, c) implies Desk.colours[i] =
 """
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_the_picks_and_fresh_values_of_a_service_are_repeated(built, tmp_path):
     async def body(cluster):
         for _ in range(2):
@@ -563,7 +556,7 @@ class Pays:
         return load(os.environ["MODULE"]).Outcome.PAID
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_an_adapter_is_judged_by_its_answers(built, tmp_path):
     """Its answer is the second candidate of the pick."""
     twin = (ROOT / "specs/flawed/job_queue_key_per_attempt.accord").read_text()
@@ -576,7 +569,7 @@ def test_an_adapter_is_judged_by_its_answers(built, tmp_path):
     assert verdict.name == "charged_once"
 
 
-@pytest.mark.ci
+@pytest.mark.regression
 def test_an_adapter_without_results_does_not_pass(built, tmp_path):
     async def body(cluster):
         loads = [RandomLoad(cluster, 0, 1, 1, answers=False) for _ in range(2)]
@@ -592,7 +585,7 @@ def test_an_adapter_without_results_does_not_pass(built, tmp_path):
 # --- the commands and the fixtures -----------------------------------------------------------
 
 
-@pytest.mark.ci
+@pytest.mark.regression
 def test_a_service_is_no_node(tmp_path):
     async def body(cluster):
         module = cluster.module
@@ -648,7 +641,6 @@ def test_a_stopped_cluster_is_upgraded_with_its_services(tmp_path):
     assert "--rollback` for each node" in result.err
 
 
-@pytest.mark.ci
 def test_a_password_is_shown_nowhere(tmp_path):
     with socket.socket() as closed:
         closed.bind(("127.0.0.1", 0))
@@ -666,7 +658,7 @@ def test_a_password_is_shown_nowhere(tmp_path):
     assert [(p.name, p.stat().st_mode & 0o77) for p in files] == [("cluster.toml", 0)]
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_the_fixtures_run_services(accordant):
     async def body(cluster):
         assert cluster.members == ("f1", "w1")

@@ -14,6 +14,8 @@ from tests.upgrade.test_composition import is_proved
 from tests.upgrade.verified import edited
 from tests.upgrade.versions import composed
 
+pytestmark = pytest.mark.ci
+
 TABLE = """\
 protocol Table
 enum Doc: Plain, Marked
@@ -74,6 +76,7 @@ def check_both_directions(safe: Composed, unsafe: Composed) -> None:
     assert not is_proved(unsafe)
 
 
+@pytest.mark.slow(but=["read"])
 @pytest.mark.parametrize("spelling", SPELLINGS)
 def test_a_loop_is_proved_only_if_it_meets_no_newer_row(spelling: str) -> None:
     safe = composed("rolling", *tables(spelling, "Plain"))
@@ -81,13 +84,14 @@ def test_a_loop_is_proved_only_if_it_meets_no_newer_row(spelling: str) -> None:
     check_both_directions(safe, unsafe)
 
 
+@pytest.mark.slow
 def test_a_loop_in_a_service_with_groups() -> None:
     safe = composed("rolling", *map(grouped, tables("else", "Plain")))
     unsafe = composed("rolling", *map(grouped, tables("else", "Marked")))
     check_both_directions(safe, unsafe)
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_an_execution_shows_the_loop_that_meets_a_newer_row() -> None:
     system = composed("rolling", *tables("loop", "Marked"))
     uses = {claim.name for claim in assertions_of(system.model) if claim.span in system.row_uses}
@@ -112,7 +116,7 @@ safety empty: forall d: Doc: d not in S.docs
 WIDENED = edited(WIPING, ("A, B", "A, B, C"))
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_an_upgrade_with_such_a_loop_is_built(tmp_path: Path) -> None:
     old, new = tmp_path / "old.accord", tmp_path / "new.accord"
     for path, text in zip((old, new), (WIPING, WIDENED), strict=True):

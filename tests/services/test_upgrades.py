@@ -77,6 +77,7 @@ def violation(system: Composed) -> list[str]:
     return [step.action.handler for step in found.trace.steps]
 
 
+@pytest.mark.slow
 def test_a_spec_with_itself_gains_only_the_restarts_of_its_roles() -> None:
     spec = compile_spec("tests/services/specs/jobs.accord")
     system = compose([spec], spec, "rolling")
@@ -97,6 +98,7 @@ def test_other_awaits_and_locals_are_proved(mode: Mode) -> None:
     assert is_proved(system)
 
 
+@pytest.mark.slow
 def test_tasks_are_not_migrated() -> None:
     paused = [
         edited(one, ("role Writer", "role Writer never crashes")) for one in (FILES, REWRITTEN)
@@ -107,7 +109,7 @@ def test_tasks_are_not_migrated() -> None:
     assert moves["upgrade"]["Writer"].kept == moves["rollback"]["Writer"].kept == ()
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_an_old_call_lands_after_a_full_stop(tmp_path: Path) -> None:
     old, new = tmp_path / "old.accord", tmp_path / "new.accord"
     old.write_text(FILES)
@@ -125,7 +127,7 @@ def test_an_old_call_lands_after_a_full_stop(tmp_path: Path) -> None:
     assert "Writer.Publish" not in result.out
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_the_certificate_of_an_upgrade_is_confirmed(tmp_path: Path) -> None:
     old, new, proof = (tmp_path / name for name in ("old.accord", "new.accord", "proof.json"))
     old.write_text(FILES)
@@ -151,6 +153,7 @@ role N{}:
 """
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("failures", ["", " never crashes", " stops"])
 def test_an_upgrade_ends_tasks_and_empties_their_mailboxes(failures: str) -> None:
     old = WAITING.format(failures)
@@ -177,7 +180,7 @@ def test_periodic_tasks_start_again_after_a_pause() -> None:
     assert armed["Upgrade"] != armed["Rollback"]
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.parametrize(("failures", "mode"), [("", "stop"), (" never crashes", "rollback")])
 def test_the_code_of_both_versions_conforms(failures: str, mode: str, tmp_path: Path) -> None:
     old, new, module = (tmp_path / name for name in ("old.accord", "new.accord", "new.py"))
@@ -192,6 +195,7 @@ def test_the_code_of_both_versions_conforms(failures: str, mode: str, tmp_path: 
     assert "upgrades" in result.out
 
 
+@pytest.mark.ci
 def test_a_call_of_each_version_has_its_own_arguments() -> None:
     old = "protocol P\nrequest Go\nservice S:\n    x: bool\n    operation f(y: bool): x := y\n"
     old += "role N:\n    async on request Go: await S.f(true)\n"
@@ -200,6 +204,7 @@ def test_a_call_of_each_version_has_its_own_arguments() -> None:
     assert violation(composed("rolling", old, new))[-1] == "f_of_n_runs_old"
 
 
+@pytest.mark.ci
 def test_a_bucket_that_the_new_version_lists_has_the_old_keys() -> None:
     old = "protocol P\ncounter K\nopaque V\nrequest Put(k: K, v: V)\nservice B: Bucket of K to V\n"
     old += "role N:\n    async on request Put(k, v): await B.put(k, v)\n"
@@ -208,6 +213,7 @@ def test_a_bucket_that_the_new_version_lists_has_the_old_keys() -> None:
     assert is_proved(composed("rolling", old, new))
 
 
+@pytest.mark.ci
 def test_a_chain_in_which_a_task_gains_keys() -> None:
     keyed = edited(
         REWRITTEN.partition("invariant")[0],
@@ -224,12 +230,14 @@ def test_a_chain_in_which_a_task_gains_keys() -> None:
     assert len(model.calls) == 5
 
 
+@pytest.mark.slow
 def test_an_operation_that_comes_back_has_its_own_late_calls() -> None:
     without = edited(REWRITTEN, ("    operation put(file: File): files += file\n", ""))
     sites = composed("rolling", FILES, without, FILES).model.calls
     assert len({site.lands for site in sites if site.operation == "put"}) == 2
 
 
+@pytest.mark.ci
 def test_an_operation_can_gain_ghost_code() -> None:
     new = edited(FILES, (": files += file", ":\n        files += file\n        seen += file"))
     system = composed("rolling", FILES, new + "ghost seen: set File\n")

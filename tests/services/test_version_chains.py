@@ -14,6 +14,8 @@ from tests.services.test_databases import sql
 from tests.upgrade.test_chains import BUCKET, ORDINARY
 from tests.upgrade.versions import edited
 
+pytestmark = pytest.mark.ci
+
 SEATS = """\
 protocol Seats
 record Seat(row: int, number: int)
@@ -55,6 +57,7 @@ def forget_orders(url):
     sql(url, f"UPDATE seats__shop SET value = '{text}' WHERE id = 'identity'")
 
 
+@pytest.mark.regression(only=["postgresql", "sqlite"])
 @pytest.mark.parametrize("kind", PLACES)
 def test_the_version_between_finds_its_keys_after_their_order_is_restored(kind, restored, tmp_path):
     async def test(place):
@@ -67,6 +70,7 @@ def test_the_version_between_finds_its_keys_after_their_order_is_restored(kind, 
     on_place(kind, tmp_path, restored, test)
 
 
+@pytest.mark.regression
 @pytest.mark.parametrize("kind", SQL)
 def test_an_order_that_was_not_recorded_is_taken_from_the_newest_version(kind, restored, tmp_path):
     async def test(place):
@@ -81,6 +85,8 @@ def test_an_order_that_was_not_recorded_is_taken_from_the_newest_version(kind, r
     on_place(kind, tmp_path, restored, test)
 
 
+@pytest.mark.regression(only=["*-sqlite"])
+@pytest.mark.slow(but=["*-sqlite"])
 @pytest.mark.parametrize("kind", SQL)
 @pytest.mark.parametrize("next_", [2, 3], ids=["third", "fourth"])
 def test_a_row_with_a_wrong_id_is_refused_with_advice_that_works(kind, next_, restored, tmp_path):
@@ -114,6 +120,7 @@ def test_the_second_version_needs_no_order_that_it_has_not_changed(tmp_path):
     on_place("sqlite", tmp_path, versions, test)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", PLACES)
 def test_a_version_that_goes_back_to_earlier_code_can_be_upgraded(kind, tmp_path):
     versions = modules(tmp_path, SEATS, SWAPPED, SEATS, with_spare(SEATS))
@@ -127,6 +134,7 @@ def test_a_version_that_goes_back_to_earlier_code_can_be_upgraded(kind, tmp_path
     on_place(kind, tmp_path, versions[1:], test)
 
 
+@pytest.mark.regression
 def test_a_stop_that_goes_back_to_earlier_code_ends_the_version_between(tmp_path):
     first, second = modules(tmp_path, SEATS, SWAPPED)
     third = build(tmp_path, "v2", SEATS, "v1", proved="stop", covers=(first.SPEC_SHA256,))
@@ -140,6 +148,7 @@ def test_a_stop_that_goes_back_to_earlier_code_ends_the_version_between(tmp_path
     on_place("sqlite", tmp_path, (), test)
 
 
+@pytest.mark.regression
 def test_a_variable_does_not_come_back_with_earlier_code(tmp_path):
     """The proof gives it its initial value, but its table still has the first version's."""
     versions = modules(tmp_path, with_spare(SEATS), SEATS, with_spare(SEATS))
@@ -153,6 +162,7 @@ def test_a_variable_does_not_come_back_with_earlier_code(tmp_path):
     on_place("sqlite", tmp_path, versions, test)
 
 
+@pytest.mark.regression
 def test_a_module_that_expects_the_keys_of_a_bucket_is_refused(tmp_path):
     texts = (text.replace("Store", "Shop") for text in (BUCKET, ORDINARY))
     bucket, ordinary = modules(tmp_path, *texts)
@@ -188,7 +198,7 @@ def command(directory, texts, *words):
     return run(*words, paths[-1], *earlier, "--no-cache", "--jobs", "1")
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_service_with_groups_gets_a_third_version(tmp_path):
     texts = [GROUPED.replace(":= 1", f":= {number}") for number in (1, 2, 3)]
     texts[-1] += "upgrade invariant one_flag: forall g: Group: Db[g].upgraded = Db.upgraded\n"
@@ -222,13 +232,13 @@ def test_four_versions_with_groups_are_built_and_rechecked(tmp_path):
     assert command(tmp_path, texts, "check-proof", tmp_path / "proof", "--spec").code == 0
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_random_chains_keep_their_state(tmp_path):
     counts = service_chains.examine(18, tmp_path)  # it swaps fields, and swaps them back
     assert min(counts["calls of the previous"], counts["restarts"]) > 0
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_random_chain_of_an_imported_service_keeps_the_state_of_each_group(tmp_path):
     counts = service_chains.examine(3, tmp_path, form="grouped and imported")
     assert min(counts["calls of the previous"], counts["restarts"]) > 0

@@ -95,6 +95,7 @@ def view_names(url):
     return {name for (name,) in sql(url, query)}
 
 
+@pytest.mark.slow
 def test_a_record_has_a_typed_column_for_each_field(url):
     other = ROW | {"paid": False, "gift": "Nothing", "address": None}
     run(shop(), url, ("put", "a", ROW), ("put", "b", other))
@@ -118,6 +119,7 @@ def test_a_record_has_a_typed_column_for_each_field(url):
     assert sql(url, query) == [(-3,)]
 
 
+@pytest.mark.slow
 def test_collections_show_their_elements_and_initial_values(url):
     run(shop(), url)
     assert [values(url, one) for one in ("total", "statuses")] == [[(5,)], [("Open",)]]
@@ -133,6 +135,7 @@ def test_collections_show_their_elements_and_initial_values(url):
     assert shades == [{"key_1": "a", "key_2": "Open", "present": False}]
 
 
+@pytest.mark.slow
 def test_text_stays_text(url):
     same = ["'; DROP TABLE x; --", '"\\', "123", "null", "{}", "", "$schema", "😀\n", "\\\\ud800"]
     escaped = {"a\0b": r"a\u0000b", "\ud800": r"\ud800", "\\\0": r"\\u0000"}
@@ -142,6 +145,7 @@ def test_text_stays_text(url):
     assert sorted(row[2] for row in values(url, "history")) == expected
 
 
+@pytest.mark.slow
 def test_a_uuid_is_shown_as_one(url):
     ids = [UUID(int=0), UUID(int=2**128 - 1), *(uuid4() for _ in range(20))]
     packed = [PlainCodec(shop().module)._codec.encode(pack(one)) for one in ids]
@@ -163,6 +167,7 @@ def test_no_integer_is_rounded(url):
     assert [value for _, value in values(url, "queue")] == [*small, *large, *huge]
 
 
+@pytest.mark.ci
 def test_long_and_equal_names_get_columns_and_views(url):
     long = "n" * 70
     text = (
@@ -179,6 +184,7 @@ def test_long_and_equal_names_get_columns_and_views(url):
     assert {"value": "[3,4]" if url.startswith("sqlite") else [3, 4]} in rows
 
 
+@pytest.mark.slow
 def test_an_upgrade_can_add_a_variable_with_the_name_of_a_view(url):
     old = (
         "protocol P\nrequest Go\nservice Store:\n    a: int\n    operation f(): a += 1\n"
@@ -190,6 +196,8 @@ def test_an_upgrade_can_add_a_variable_with_the_name_of_a_view(url):
     assert sorted(row["value"] for name in view_names(url) for row in view(url, name)) == [-1, 1]
 
 
+@pytest.mark.ci
+@pytest.mark.slow(but=["sqlite"])
 def test_an_existing_database_gets_its_views(url, monkeypatch):
     with monkeypatch.context() as patch:
         patch.setattr(database, "refresh_views", lambda *_: None)
@@ -203,7 +211,7 @@ def test_an_existing_database_gets_its_views(url, monkeypatch):
     assert (run(shop(), url), values(url, "total")) == ([], [(5,)])
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_the_views_follow_upgrades(url, tmp_path):
     signed = edited(
         changes.FIELD,
@@ -229,7 +237,7 @@ def test_the_views_follow_upgrades(url, tmp_path):
     assert "orders__shop__tags__view" not in view_names(url)
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_readers_keep_their_rights_and_never_stop_an_upgrade(tmp_path):
     url = shared().database()
     versions = modules(tmp_path, changes.ORDERS, changes.MIGRATION, proved="stop")
@@ -293,6 +301,7 @@ def load_rows(url, count):
         sql(url, f"{numbers} INSERT INTO p__s__{table} SELECT 'x' || n, {key}, {value} FROM r")
 
 
+@pytest.mark.slow
 def test_a_query_by_key_uses_an_index(url):
     assert run(of_text(KEYED, "S"), url) == []
     load_rows(url, 3000)
@@ -312,6 +321,7 @@ def test_a_query_by_key_uses_an_index(url):
     assert scans(url, "SELECT key FROM p__s__named__view WHERE value = 2")
 
 
+@pytest.mark.slow
 def test_a_query_within_a_group_uses_an_index(tmp_path):
     url = f"sqlite:///{tmp_path}/s.db"
     grouped = edited(KEYED, ("service S:", "service S by Id:"), ("await S.put", "await S[id].put"))
@@ -331,6 +341,7 @@ def random_json(random, depth):
     return random.choice([uuid, text, large, large, 2**63 - 1, -7, 0, 1.5, True, False, None])
 
 
+@pytest.mark.slow
 def test_sqlite_reads_keys_alike_for_views_and_indexes():
     random = Random(0)
     exact = SQLiteViews()
@@ -364,6 +375,8 @@ def json_functions(url):
     return set(re.findall(r"\bjson\w*(?=\()|->", texts)) - {"json_tree"}
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_a_connection_that_distrusts_the_schema_is_not_harmed(tmp_path):
     url = f"sqlite:///{tmp_path}/s.db"
     run(shop(), url, ("note", "a", 10**30))
@@ -381,6 +394,8 @@ def test_a_connection_that_distrusts_the_schema_is_not_harmed(tmp_path):
         """)
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_any_node_repairs_the_indexes_and_triggers_of_0_3_0(tmp_path, monkeypatch):
     url = f"sqlite:///{tmp_path}/s.db"
     with monkeypatch.context() as patch:
@@ -398,6 +413,7 @@ def test_any_node_repairs_the_indexes_and_triggers_of_0_3_0(tmp_path, monkeypatc
     assert call(of_text(SMALL), url, "waiting") == 0
 
 
+@pytest.mark.slow
 def test_an_index_refuses_no_key(url):
     long = Random(0).randbytes(4000).hex()
     ids = [
@@ -421,6 +437,8 @@ def test_an_index_refuses_no_key(url):
             sql(url, f"INSERT INTO p__s__{table} VALUES ('other {key}', '{key}', '1')")
 
 
+@pytest.mark.ci
+@pytest.mark.slow(but=["sqlite"])
 def test_the_index_of_a_large_table_is_left_to_a_person(url, monkeypatch):
     service = of_text(KEYED, "S")
     with monkeypatch.context() as patch:

@@ -56,7 +56,7 @@ LOSSY_MIGRATION = edited(
 )
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("wrong", "claim"),
     [

@@ -278,7 +278,8 @@ def run_machine(seed, calls):
         print(*machine.history, sep="\n")
 
 
-@pytest.mark.ci_cases("166")  # one group is lost and has a standby that lags; another goes back
+@pytest.mark.ci
+@pytest.mark.slow(but=["166"])  # one group is lost and has a standby that lags; another goes back
 @pytest.mark.parametrize("seed", [166, *range(12)])
 def test_every_acknowledged_write_is_readable_or_was_named_as_lost(seed, calls):
     run_machine(seed, calls)

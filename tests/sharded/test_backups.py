@@ -25,6 +25,7 @@ def saved(file):
     return {line["key"]: line["value"] for line in lines if "key" in line}
 
 
+@pytest.mark.slow
 def test_writes_go_on_while_a_backup_reads(store):
     reports = []
 
@@ -37,7 +38,7 @@ def test_writes_go_on_while_a_backup_reads(store):
     assert (saved("file"), reports[-1], store.get("k0")) == (FULL, (4, 4), 96)
 
 
-@pytest.mark.ci_cases("3")
+@pytest.mark.slow(but=["3"])
 @pytest.mark.parametrize("taken", range(4))
 def test_a_transfer_that_is_resolved_between_snapshots_counts_once(
     store, calls, monkeypatch, taken

@@ -19,6 +19,8 @@ from tests.servers.postgresql import PASSWORD, PgBouncer, PostgreSQL
 from tests.sharded.stores import FULL, NAMES, Died, everything
 from tests.sharded.stores import copy as copy_database
 
+pytestmark = pytest.mark.ci
+
 ORIGINAL = "sqlite:///one/directory.db"
 COPY = "sqlite:///two/directory.db"
 LATER = dict.fromkeys(NAMES, 7)
@@ -97,6 +99,7 @@ def unclear(copied, monkeypatch):
     os.rename("one", "two")
 
 
+@pytest.mark.regression
 def test_an_unclear_origin_stops_clients_and_destructive_commands(unclear):
     with Store(COPY) as store:
         for use in partial(everything, store), partial(fill, store, FULL), store.rebalance:

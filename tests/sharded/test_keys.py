@@ -12,9 +12,12 @@ from accordant_runtime.sharded import MISSING, AsyncStore, OutcomeUnknown, Store
 from tests.manual import block
 from tests.sharded.stores import FULL, NAMES, URL, everything, rows
 
+pytestmark = pytest.mark.ci
+
 VALUES = [None, True, 0, -(10**30), 1.0, "", "5", "\0\ud800é", [], {"a": [1, {"b": None}]}]
 
 
+@pytest.mark.slow
 def test_values_keep_their_types_through_a_move_and_a_backup(store):
     for name, value in zip(NAMES, VALUES, strict=False):
         store.put(name, value)
@@ -108,6 +111,7 @@ def test_a_transfer_outlasts_any_lost_call(store, calls, operation, has_run):
     assert rows("a") == len(NAMES)
 
 
+@pytest.mark.slow
 def test_pruning_does_not_make_a_retry_pay_again(store, calls):
     async def prune_meanwhile(run):
         del calls.instead["decide"]
@@ -121,6 +125,7 @@ def test_pruning_does_not_make_a_retry_pay_again(store, calls):
     assert store.get("k0") == 70
 
 
+@pytest.mark.slow
 def test_a_late_commit_counts_although_the_payee_has_become_a_document(store, calls):
     async def prepare(run):
         if "decide" not in calls.instead:
@@ -174,7 +179,7 @@ def test_a_forked_child_and_its_parent_both_work(store):
     assert (child.exitcode, store.get("k0")) == (0, 1)
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_the_manuals_web_application_needs_no_compiler():
     with Store("sqlite:///sharded-store/directory.db") as store:
         store.create(slots=2)

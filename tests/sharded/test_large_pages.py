@@ -91,6 +91,7 @@ def as_an_earlier_version(monkeypatch):
             yield
 
 
+@pytest.mark.slow
 def test_a_large_page_stays_or_goes_where_it_fits(store):
     expected = fill(store, 5)
     assert store.add("b") == 2
@@ -103,7 +104,7 @@ def test_a_large_page_stays_or_goes_where_it_fits(store):
     assert everything(store) == expected
 
 
-@pytest.mark.ci_cases("5-repair")
+@pytest.mark.slow
 @pytest.mark.parametrize("way_out", ["repair", "rebalance", "remove"])
 @pytest.mark.parametrize("page", [0, 5, 31])
 def test_a_move_that_was_left_stuck_is_reported_and_called_off(store, monkeypatch, page, way_out):

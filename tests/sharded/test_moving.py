@@ -35,6 +35,7 @@ def create(directory, **groups):
         fill(store, FULL)
 
 
+@pytest.mark.regression
 @pytest.mark.ci
 def test_a_group_moves_from_a_running_server_after_a_refusal(monkeypatch):
     monkeypatch.setenv("PGPASSWORD", PASSWORD)
@@ -136,6 +137,7 @@ def test_a_directory_moves_by_a_dump_with_confirm():
     assert held_by(moved) == FULL
 
 
+@pytest.mark.regression
 @pytest.mark.ci
 def test_confirm_asks_about_a_dump_whose_original_cannot_be_checked(capsys):
     live = postgresql.shared().database()
@@ -156,6 +158,7 @@ def test_confirm_asks_about_a_dump_whose_original_cannot_be_checked(capsys):
             store.confirm()
 
 
+@pytest.mark.regression
 @pytest.mark.ci
 def test_a_renamed_database_does_not_displace_the_restored_one():
     server = postgresql.shared()
@@ -170,6 +173,7 @@ def test_a_renamed_database_does_not_displace_the_restored_one():
     assert held_by(url) == FULL
 
 
+@pytest.mark.regression(only=["accordant"])
 @pytest.mark.parametrize(
     "user",
     [pytest.param(USER, marks=pytest.mark.ci), pytest.param("plain", marks=pytest.mark.slow)],
@@ -211,6 +215,7 @@ def test_no_page_is_dropped_while_a_standby_of_its_target_lacks_it(store, calls,
                 assert everything(later) == FULL
 
 
+@pytest.mark.regression
 @pytest.mark.ci
 def test_no_page_moves_to_a_group_with_a_standby_that_its_user_cannot_see(store):
     with PostgreSQL() as primary, PostgreSQL(primary) as standby:
@@ -245,6 +250,7 @@ def test_a_plain_user_waits_for_a_listed_standby_that_hangs():
                 standbys.require(position)
 
 
+@pytest.mark.regression
 @pytest.mark.ci
 def test_no_page_is_dropped_after_a_failover_during_the_wait(store, calls, monkeypatch):
     """The new primary lacks the page, although its own standby has all that it has."""
@@ -290,9 +296,10 @@ def test_no_page_is_dropped_after_a_failover_during_the_wait(store, calls, monke
             assert everything(later) == FULL
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "user",
-    [pytest.param(USER, marks=pytest.mark.ci), pytest.param("plain", marks=pytest.mark.slow)],
+    [USER, "plain"],
 )
 def test_a_move_waits_for_no_archiver_or_idle_replication_client(store, user):
     """An archiver confirms only full segments, and the idle client nothing."""
@@ -317,6 +324,7 @@ def test_a_move_waits_for_no_archiver_or_idle_replication_client(store, user):
                 archiver.kill()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("password", ["", "wrong"])
 def test_check_advises_a_password_for_a_group_that_refuses_the_login(password, monkeypatch):
     create(URL, b=postgresql.shared().database())
@@ -330,6 +338,8 @@ def test_check_advises_a_password_for_a_group_that_refuses_the_login(password, m
         assert store.check() == []
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_a_file_that_was_renamed_is_given_to_set_url():
     create(URL, b="sqlite:///b.db")
     os.rename("b.db", "moved.db")
@@ -338,6 +348,8 @@ def test_a_file_that_was_renamed_is_given_to_set_url():
         assert everything(store) == FULL
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_repair_frees_the_reserve_on_a_full_disk(store, calls, monkeypatch):
     reserve = Path("group-b.db-reserve")
 
@@ -392,6 +404,8 @@ def test_a_move_to_postgresql_keeps_a_reserve_until_it_ends(store, calls):
     assert sql(url, size) == [(None,)]
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_put_reads_its_value_as_utf_8_in_any_locale(store):
     assert (
         main(["--directory", URL, "put", "ada", '"é"'.encode().decode("ascii", "surrogateescape")])

@@ -47,6 +47,7 @@ def second_accident(command):
         copy("a-older", "group-a.db")
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("history")
 def test_set_url_leaves_the_loss_of_another_group_alone(store):
     copy("a-older", "group-a.db")
@@ -71,7 +72,7 @@ def test_an_accepted_loss_does_not_cover_a_larger_one(store):
         store.repair()
 
 
-@pytest.mark.ci_cases("abandon-shown", "set-url-refused")
+@pytest.mark.slow(but=["abandon-shown"])
 @pytest.mark.usefixtures("history")
 @pytest.mark.parametrize("after", ["refused", "shown"])
 @pytest.mark.parametrize("command", COMMANDS)

@@ -30,7 +30,7 @@ def test_groups_on_the_directorys_server_are_recognized():
     assert not urls.is_with_directory("postgresql://ada@db:5433/directory")
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_the_command_puts_no_group_into_a_file_that_other_machines_cannot_reach(tmp_path):
     server = postgresql.shared()
     store = "store", "--data", tmp_path, "--directory", server.database(), "--slots", "2"

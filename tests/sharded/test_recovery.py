@@ -44,6 +44,7 @@ def assert_is_whole(store, expected):
     assert everything(store) == expected
 
 
+@pytest.mark.regression
 @pytest.mark.parametrize("is_finished", [True, False])
 def test_a_restored_directory_is_refused_and_then_repaired(store, calls, is_finished):
     store.close()
@@ -66,6 +67,7 @@ def test_a_restored_directory_is_refused_and_then_repaired(store, calls, is_fini
     assert_is_whole(store, FULL)
 
 
+@pytest.mark.regression
 def test_a_group_itself_refuses_to_hand_a_slot_over_twice(store):
     async def move(target):
         async with AsyncStore(URL, timeout=1) as client:
@@ -86,6 +88,7 @@ def test_a_group_itself_refuses_to_hand_a_slot_over_twice(store):
     assert_is_whole(store, FULL)
 
 
+@pytest.mark.regression
 @pytest.mark.parametrize("is_running", [True, False])
 def test_a_group_that_goes_back_is_refused_by_all_clients(store, other, is_running):
     copy("group-a.db", "saved")
@@ -103,6 +106,7 @@ def test_a_group_that_goes_back_is_refused_by_all_clients(store, other, is_runni
     assert_is_whole(store, FULL)
 
 
+@pytest.mark.slow
 def test_damage_is_reported_although_finding_it_outlasts_the_timeout(store, monkeypatch):
     copy("group-a.db", "saved")
     store.put("k0", 1)
@@ -112,6 +116,7 @@ def test_damage_is_reported_although_finding_it_outlasts_the_timeout(store, monk
         store.get("k0")
 
 
+@pytest.mark.regression
 def test_a_group_that_goes_back_with_the_directory_is_refused(other):
     with Store(URL) as store:
         store.create("a", URL, slots=2)
@@ -133,7 +138,7 @@ def test_a_group_that_goes_back_with_the_directory_is_refused(other):
             assert list(everything(store).values()).count(7) == rows("b")
 
 
-@pytest.mark.ci
+@pytest.mark.regression
 @pytest.mark.parametrize("first", ["get", "keys", "backup", "check"])
 def test_a_directory_that_goes_back_is_reminded_of_a_restore(store, other, calls, first):
     store.backup("file")
@@ -158,6 +163,7 @@ def test_a_directory_that_goes_back_is_reminded_of_a_restore(store, other, calls
     assert (store.check(), everything(store)) == ([], FULL)
 
 
+@pytest.mark.slow
 def test_the_later_state_ends_the_alarm(store):
     copy("group-a.db", "saved")
     store.put("k0", 1)
@@ -168,7 +174,8 @@ def test_the_later_state_ends_the_alarm(store):
     assert store.get("k0") == 1
 
 
-@pytest.mark.ci_cases("death1")
+@pytest.mark.regression(only=["death1"])
+@pytest.mark.slow(but=["death1"])
 @pytest.mark.parametrize("death", [None, ("install", 1), ("drop", 1), ("begin", 1)])
 def test_an_old_copy_of_a_slot_never_wins(store, calls, death):
     copy("group-a.db", "saved")
@@ -188,7 +195,7 @@ def test_an_old_copy_of_a_slot_never_wins(store, calls, death):
     assert_is_whole(store, found)
 
 
-@pytest.mark.ci_cases("drop")
+@pytest.mark.slow
 @pytest.mark.parametrize("operation", ["freeze", "install", "drop"])
 def test_a_target_that_got_nothing_is_removed_without_loss(store, calls, operation):
     with calls.dying(operation):
@@ -198,7 +205,7 @@ def test_a_target_that_got_nothing_is_removed_without_loss(store, calls, operati
     assert_is_whole(store, FULL)
 
 
-@pytest.mark.ci_cases("2-*")
+@pytest.mark.slow
 @pytest.mark.parametrize(("lost", "left"), ["ab", "ba"])
 @pytest.mark.parametrize("pages", [0, 2])
 def test_abandoning_one_end_of_a_move_keeps_the_others_keys(store, calls, lost, left, pages):
@@ -240,6 +247,7 @@ def test_a_url_changes_under_a_running_client_but_not_to_a_live_copy(store):
     assert store.get("k0") == 1
 
 
+@pytest.mark.slow
 def test_a_backup_completes_transfers_and_a_restore_keeps_their_ids(store, calls):
     store.add("b")
     with calls.dying("unlock"):
@@ -291,6 +299,7 @@ def test_only_whole_backups_are_read_and_no_file_is_overwritten(store):
     assert store.restore("saved", accept_loss=True).keys == len(NAMES)
 
 
+@pytest.mark.regression
 def test_a_client_that_was_idle_during_a_loss_notices_it(store):
     copy("group-a.db", "saved")
     with Store(URL) as other:
@@ -301,6 +310,7 @@ def test_a_client_that_was_idle_during_a_loss_notices_it(store):
         store.put("k1", 1)
 
 
+@pytest.mark.regression
 def test_a_note_that_has_failed_is_repeated(store, calls, monkeypatch):
     store.close()
     copy("group-a.db", "saved")
@@ -314,6 +324,7 @@ def test_a_note_that_has_failed_is_repeated(store, calls, monkeypatch):
     assert "gone back" in store.check()[0]
 
 
+@pytest.mark.regression
 def test_a_directory_that_goes_back_is_reminded_that_a_restore_has_ended(store, calls):
     store.backup("file")
     with calls.dying("annotate", 1):
@@ -328,6 +339,7 @@ def test_a_directory_that_goes_back_is_reminded_that_a_restore_has_ended(store, 
     assert store.get("later") == 5
 
 
+@pytest.mark.regression
 def test_a_directory_that_goes_back_is_reminded_of_a_url(store):
     store.add("b")
     store.close()
@@ -342,6 +354,7 @@ def test_a_directory_that_goes_back_is_reminded_of_a_url(store):
     assert store.status()[0].url == f"sqlite:///{Path.cwd()}/new"
 
 
+@pytest.mark.regression
 def test_a_forgotten_group_brings_no_old_rows_back(store):
     store.close()
     copy("directory.db", "saved")
@@ -357,6 +370,7 @@ def test_a_forgotten_group_brings_no_old_rows_back(store):
     assert store.check() == []
 
 
+@pytest.mark.regression
 def test_remove_keeps_a_group_that_gets_data_while_it_seems_lost(store, calls, monkeypatch):
     real = repairing._survey
 
@@ -380,6 +394,7 @@ def test_remove_keeps_a_group_that_gets_data_while_it_seems_lost(store, calls, m
     assert (store.check(), everything(store)) == ([], FULL)
 
 
+@pytest.mark.slow
 def test_a_client_finishes_the_move_that_keeps_its_lock_from_being_resolved(store, calls):
     async def begin_move(slot):
         async with AsyncStore(URL) as client:
@@ -418,6 +433,7 @@ def test_a_repair_outlasts_its_death_and_its_late_call(store, calls):
     assert_is_whole(store, FULL)
 
 
+@pytest.mark.slow
 def test_an_idle_client_forgets_that_the_directory_was_down(store, other, calls):
     store.backup("saved")
     other.get("k0")
@@ -431,6 +447,7 @@ def test_an_idle_client_forgets_that_the_directory_was_down(store, other, calls)
         other.put("k0", 5)
 
 
+@pytest.mark.regression
 def test_one_failed_read_of_the_directory_hides_no_loss(store, other, calls, monkeypatch):
     async def slow(run):
         await asyncio.sleep(0.4)
@@ -453,6 +470,7 @@ def test_one_failed_read_of_the_directory_hides_no_loss(store, other, calls, mon
         other.compare_and_set("k0", 100, 5)
 
 
+@pytest.mark.slow
 def test_a_closing_client_gives_up_on_a_directory_that_is_down(calls):
     attempts = []
 
@@ -470,6 +488,7 @@ def test_a_closing_client_gives_up_on_a_directory_that_is_down(calls):
     assert 1 <= len(attempts) <= 5
 
 
+@pytest.mark.regression
 def test_a_dump_from_the_middle_of_a_repair_accepts_no_later_loss(store, calls):
     def share(group):
         return moves(dict.fromkeys(range(4), "a"), ["a", group]).keys()
@@ -495,6 +514,7 @@ def test_a_dump_from_the_middle_of_a_repair_accepts_no_later_loss(store, calls):
     assert (store.check(), everything(store)) == ([], FULL)
 
 
+@pytest.mark.regression
 def test_a_forgotten_group_does_not_silently_replace_later_writes(store):
     store.close()
     copy("directory.db", "saved")
@@ -514,6 +534,7 @@ def test_a_forgotten_group_does_not_silently_replace_later_writes(store):
     assert (store.check(), everything(store)) == ([], {"k0": 7})
 
 
+@pytest.mark.regression
 def test_no_store_is_created_beside_the_groups_of_a_lost_directory(store):
     store.close()
     Path("directory.db").unlink()
@@ -522,6 +543,7 @@ def test_no_store_is_created_beside_the_groups_of_a_lost_directory(store):
     assert not Path("directory.db").exists()
 
 
+@pytest.mark.slow
 def test_no_slot_moves_without_assertions(store):
     program = f"from accordant_runtime.sharded import Store; Store({URL!r}).add('b')"
     done = subprocess.run([sys.executable, "-O", "-c", program], capture_output=True, text=True)

@@ -177,6 +177,7 @@ def test_a_restore_that_is_cleaning_up_is_not_reported_as_called_off(store, monk
     assert (ends, store.check(), everything(store)) == ([False, "restored"], [], FULL)
 
 
+@pytest.mark.slow
 def test_what_a_finished_restore_has_left_is_hidden_and_never_comes_back(store, monkeypatch):
     async def die(*_):
         raise Died

@@ -21,6 +21,7 @@ def change(random: Random) -> list[Write]:
     return [*made, write("last", random.randrange(1000))]
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("seed", range(8))
 def test_it_is_of_one_moment(tmp_path: Path, seed: int) -> None:
     random = Random(seed)

@@ -126,6 +126,7 @@ def rows(store: SqliteStore) -> int:
     return int(store._cursor.execute(count).fetchone()[0])
 
 
+@pytest.mark.ci
 def test_many_entries_are_forgotten_at_once_and_deleted_by_and_by(tmp_path: Path) -> None:
     store = opened(tmp_path)
     store.commit([write("log", n, n) for n in range(2000)])
@@ -144,6 +145,7 @@ def test_many_entries_are_forgotten_at_once_and_deleted_by_and_by(tmp_path: Path
     assert contents(tmp_path) == kept | {("last", ()): 99}
 
 
+@pytest.mark.slow
 def test_a_log_that_is_written_fast_is_deleted_as_fast(tmp_path: Path) -> None:
     store = opened(tmp_path)
     for first in range(0, 20_000, 1000):
@@ -155,6 +157,7 @@ def test_a_log_that_is_written_fast_is_deleted_as_fast(tmp_path: Path) -> None:
     assert contents(tmp_path) == {}
 
 
+@pytest.mark.ci
 def test_an_entry_that_was_forgotten_may_be_written_again_at_any_time(tmp_path: Path) -> None:
     for before in range(4):
         store = opened(tmp_path / str(before))
@@ -189,6 +192,7 @@ def test_a_batch_is_one_commit_and_what_is_unchanged_is_not_written(tmp_path: Pa
     assert contents(tmp_path)["last", ()] == 21
 
 
+@pytest.mark.slow
 def test_a_value_may_be_as_large_as_a_message(tmp_path: Path) -> None:
     store = opened(tmp_path)
     assert store._connection is not None
@@ -248,6 +252,7 @@ def test_a_value_that_was_written_ahead_is_no_part_of_the_commit(tmp_path: Path)
     assert contents(tmp_path) == expected | {("other", ()): SMALLEST}
 
 
+@pytest.mark.ci
 def test_a_file_is_there_as_long_as_a_row_refers_to_it(tmp_path: Path) -> None:
     store = opened(tmp_path)
     for number in range(3):
@@ -294,6 +299,7 @@ def test_what_no_step_has_stored_is_removed(tmp_path: Path) -> None:
     assert files(tmp_path) == []
 
 
+@pytest.mark.ci
 def test_what_a_crash_has_left_is_removed_at_the_next_start(tmp_path: Path) -> None:
     store = opened(tmp_path / "alive")
     file = ahead(store, SMALLEST)
@@ -472,6 +478,8 @@ def test_a_log_that_was_cut_or_altered_is_noticed(tmp_path: Path, share: float) 
     refused(dead, "commits")
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_a_database_that_is_older_than_its_log_is_noticed(tmp_path: Path) -> None:
     store = opened(tmp_path / "alive")
     store.commit([write("log", b"old" * 100, n) for n in range(100)])

@@ -37,6 +37,7 @@ VALUES = st.recursive(
 )
 
 
+@pytest.mark.slow
 @given(VALUES)
 def test_values_come_back_with_their_types(value: object) -> None:
     codec = ValueCodec(PAXOS)
@@ -45,6 +46,7 @@ def test_values_come_back_with_their_types(value: object) -> None:
     assert type(back) is type(value)
 
 
+@pytest.mark.slow
 @given(st.lists(VALUES, max_size=3).map(tuple))
 def test_keys_come_back_equal(keys: tuple[object, ...]) -> None:
     codec = ValueCodec(PAXOS)

@@ -42,8 +42,8 @@ def test_the_spec_is_proved(case: Case, proofs: Path) -> None:
     assert result.claim(case.claim).status == "proved"
 
 
+@pytest.mark.slow
 @each(CASES)
-@pytest.mark.default_cases("lock_service")
 def test_one_wrong_line_is_refuted(case: Case, tmp_path: Path, proofs: Path) -> None:
     path = tmp_path / case.path.name
     path.write_text(case.wrong_variant() + case.scenario(), encoding="utf-8")
@@ -60,7 +60,7 @@ def test_ccf_has_no_violation_in_a_completely_explored_instance(size: dict[str, 
     assert [instance.complete for instance in result.instances] == [True]
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_one_wrong_line_of_ccf_is_refuted_in_the_same_instance(tmp_path: Path) -> None:
     path = tmp_path / CCF.path.name
     path.write_text(CCF.wrong_variant(), encoding="utf-8")
@@ -81,7 +81,8 @@ def test_one_wrong_line_elects_two_leaders(case: Case, tmp_path: Path) -> None:
     assert case.claim in str(run.violation)
 
 
-@pytest.mark.ci_cases("suzuki_kasami", "paxos_register")
+@pytest.mark.ci
+@pytest.mark.slow(but=["suzuki_kasami"])
 @pytest.mark.parametrize("case", ALL, ids=lambda case: case.name)
 def test_the_generated_code_conforms(case: Case, tmp_path: Path) -> None:
     module = accordant.build(case.path, output=tmp_path, unproved=True)

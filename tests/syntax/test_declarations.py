@@ -159,10 +159,8 @@ def test_comments_blank_lines_and_line_ends_mean_nothing() -> None:
     assert sketch(parsed(text.replace("\n", "\r\n"))) == sketch(parsed(text))
 
 
-@pytest.mark.slow_cases("*")
-@pytest.mark.default_cases(
-    "lineage_missing_inputs", "shard_transfer_two_servers", "two_phase_commit"
-)
+@pytest.mark.ci
+@pytest.mark.slow(but=["lineage_missing_inputs", "ordered_recovery", "shard_transfer_two_servers"])
 @pytest.mark.parametrize("path", SPECS, ids=lambda path: path.stem)
 def test_places_are_exact(path: Path) -> None:
     source = load(path)

@@ -33,11 +33,13 @@ def test_diagnostics_are_the_golden_ones(path: Path) -> None:
     assert reported == golden.read_text("utf-8")
 
 
+@pytest.mark.slow
 def test_every_code_of_form_has_a_golden() -> None:
     seen = set(re.findall(r"^error\[(E0\d\d)\]", "\n".join(map(report, SPECS)), re.MULTILINE))
     assert seen == {code.value for code in Code if code.value.startswith("E0")}
 
 
+@pytest.mark.ci
 def test_no_diagnostic_names_a_token_type() -> None:
     for path in SPECS:
         messages = re.findall(r"^(?:error|help).*", report(path), re.MULTILINE)

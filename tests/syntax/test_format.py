@@ -104,15 +104,23 @@ def test_lists_maps_and_patterns(untidy: str, tidy: str) -> None:
     assert laid_out(f"protocol P\nsafety s: {untidy}\n") == f"protocol P\nsafety s: {tidy}\n"
 
 
-@pytest.mark.default_cases("paxos_half_quorum", "paxos_hasty_learner", "paxos_volatile_promise")
+@pytest.mark.ci
+@pytest.mark.slow(
+    but=[
+        "copies",
+        "paxos_half_quorum",
+        "paxos_hasty_learner",
+        "paxos_volatile_promise",
+        "viewstamped_replication",
+    ]
+)
 @pytest.mark.parametrize("path", SPECS, ids=lambda path: path.stem)
 def test_specs_have_the_layout(path: Path) -> None:
     text = path.read_text("utf-8")
     assert laid_out(text) == text
 
 
-@pytest.mark.slow_cases("*")
-@pytest.mark.default_cases("bucket_log", "flexible_paxos", "vector_clocks")
+@pytest.mark.slow
 @pytest.mark.parametrize("path", sorted(ROOT.glob("specs/*.accord")), ids=lambda path: path.stem)
 def test_only_white_space_changes(path: Path) -> None:
     """However a spec is spaced, its tree stays, and formatting again changes nothing."""

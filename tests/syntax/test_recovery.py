@@ -84,7 +84,7 @@ def damaged(draw: st.DrawFn) -> str:
     return text
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @settings(max_examples=examples(50), deadline=None, derandomize=True, database=None)
 @given(damaged())
 def test_damage_gives_diagnostics_and_never_an_exception(text: str) -> None:
@@ -100,6 +100,7 @@ def test_damage_gives_diagnostics_and_never_an_exception(text: str) -> None:
     render(diagnostics.sorted(), color=False)
 
 
+@pytest.mark.slow
 @settings(max_examples=examples(30), deadline=None, derandomize=True, database=None)
 @given(st.text(max_size=200))
 def test_any_text_gives_a_tree_or_diagnostics(text: str) -> None:
@@ -120,8 +121,7 @@ def chosen(text: str, step: int) -> list[int]:
     return lines(text)[len(text) % step :: step]
 
 
-@pytest.mark.slow_cases("*")
-@pytest.mark.default_cases("Paxos-some", "ShardTransfer-some", "TwoPhaseCommit-some")
+@pytest.mark.slow(but=["ShardTransfer-some", "TwoPhaseCommit-some"])
 @SPOILT
 def test_a_spoilt_line_is_the_only_one_reported(text: str, step: int) -> None:
     for number in chosen(text, step):
@@ -133,8 +133,8 @@ def test_a_spoilt_line_is_the_only_one_reported(text: str, step: int) -> None:
         assert found == [("E008", number)] * 2, spoilt[number - 1]
 
 
-@pytest.mark.slow_cases("*")
-@pytest.mark.default_cases("Paxos-some", "JobQueue-some", "TwoPhaseCommit-some")
+@pytest.mark.ci
+@pytest.mark.slow(but=["ConsistentHashing-some", "PreparedCommit-some", "TwoPhaseCommit-some"])
 @SPOILT
 def test_a_line_without_its_last_token_gives_one_diagnostic_at_most(text: str, step: int) -> None:
     for number in chosen(text, step):
@@ -197,6 +197,7 @@ role Acceptor:
     assert len(role.handlers[0].body) == 2
 
 
+@pytest.mark.slow
 def test_nesting_without_end_is_a_diagnostic() -> None:
     for deep in ("(" * 3000, "not " * 3000 + "a", "forall x: T: " * 500 + "a", "a" + ".b" * 500):
         diagnostics = Diagnostics()

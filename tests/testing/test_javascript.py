@@ -11,6 +11,8 @@ from accordant_runtime.step import Crash
 
 from tests.manual import blocks, shell_in
 
+pytestmark = pytest.mark.slow
+
 SOURCE = Path(__file__).parents[2] / "examples" / "two_phase_commit" / "participant.js"
 
 BUGS = {
@@ -44,7 +46,6 @@ BUGS = {
 }
 
 
-@pytest.mark.ci
 @pytest.mark.skipif(not shutil.which("node"), reason="needs Node.js")
 @pytest.mark.usefixtures("no_scenarios")
 def test_one_participant_passes():
@@ -53,7 +54,6 @@ def test_one_participant_passes():
     assert result.status == "no violation", result.text
 
 
-@pytest.mark.slow
 def test_the_participant_passes():
     result = accordant.simulate("two_phase_commit", play={"Participant": ["node", SOURCE]}, seeds=8)
     assert result.status == "no violation", result.text
@@ -62,7 +62,6 @@ def test_the_participant_passes():
     assert [t["handler"] for t in result.data["unreached"]] == ["Participant.on_timeout_inquire"]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("bug", BUGS)
 def test_a_seeded_bug_is_found_and_shrunk(bug, tmp_path, capsys):
     right, wrong, complaint = BUGS[bug]
@@ -84,7 +83,6 @@ def test_a_seeded_bug_is_found_and_shrunk(bug, tmp_path, capsys):
     assert main(command) == 0
 
 
-@pytest.mark.slow
 def test_the_command_of_the_manual_runs(tmp_path):
     (command,) = blocks("docs/protocols/existing-code.md#model-based-testing", "sh")
     (tmp_path / "examples").symlink_to(SOURCE.parents[1])

@@ -64,7 +64,7 @@ def simulate(text, **options):
 # --- reported bugs and their fixes ---------------------------------------------------------------
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_node_that_is_behind_blocks_every_poll():
     plan = plan_of(SPECS / "prevote_broken.accord")
     found = first_stuck(plan)
@@ -77,7 +77,7 @@ def test_a_node_that_is_behind_blocks_every_poll():
     assert StableRun(module, Monitor(plan.model), again).play(strict=True).stuck
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_the_leaver_with_the_longest_log_does_not_campaign():
     found = first_stuck(plan_of(SPECS / "selfremove_broken.accord", sizes={"Node": 2}))
     assert f"{found.schedule.cluster.leaver} ignores every timeout `election`" in str(
@@ -129,6 +129,7 @@ PING = """
 ONCE = PING.replace("not done:\n            send Go to Receiver", "not done:")
 
 
+@pytest.mark.slow
 def test_a_phase_has_no_faults_and_keeps_the_delays():
     waited = 0
     for run in phases(plan_of(SPECS / "prevote_fixed.accord"), 6):
@@ -152,12 +153,14 @@ def test_a_phase_has_no_faults_and_keeps_the_delays():
     assert 0 < max(times) <= 200
 
 
+@pytest.mark.slow
 def test_a_message_that_nothing_resends_is_named():
     found = first_stuck(plan_of(written(ONCE)))
     assert "nothing resends `Go`" in found.violation.detail
     assert len(found.shrunk.schedule.steps) == 1
 
 
+@pytest.mark.slow
 def test_what_cannot_be_lost_arrives():
     safe = ONCE.replace("single:", "single never crashes:").replace("on recover: arm retry", "")
     assert set(endings(safe, faults=PRESETS["none"])) <= {"met", "recovered"}
@@ -167,6 +170,7 @@ def test_what_cannot_be_lost_arrives():
         assert set(found) <= {"met", "recovered"}
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("idle", ["Receiver", "retry"])
 def test_nothing_is_owed_by_what_follows_without(idle):
     found = first_stuck(plan_of(written(PING.replace("answered:", f"answered without {idle}:"))))
@@ -191,11 +195,13 @@ TICKS = """
 """
 
 
+@pytest.mark.slow
 def test_a_long_count_is_progress_and_an_endless_one_is_not():
     assert endings(TICKS, seeds=1) == {"recovered": 1}
     assert endings(TICKS.replace("ticks >= 450", "ticks < 0"), seeds=1) == {"cycling": 1}
 
 
+@pytest.mark.slow
 def test_running_out_of_steps_is_neither_a_violation_nor_a_pass():
     result = simulate(TICKS, seeds=2, steps=5)
     assert result.status == "unknown"
@@ -203,6 +209,7 @@ def test_running_out_of_steps_is_neither_a_violation_nor_a_pass():
     assert "unchecked finishes: undecided in 2 of 2 runs, first in seed 0" in result.text
 
 
+@pytest.mark.slow
 def test_a_wait_for_the_clock_is_not_stuck():
     text = """
         protocol Wait
@@ -224,6 +231,7 @@ def test_a_wait_for_the_clock_is_not_stuck():
     assert endings(text.replace("now >= since + 4000", "now < since"), **options) == {"cycling": 1}
 
 
+@pytest.mark.slow
 def test_an_always_goal_has_to_stay():
     text = """
         protocol Lamp
@@ -241,6 +249,7 @@ def test_an_always_goal_has_to_stay():
     assert set(endings(text.replace("not lit", "true"), steps=2)) == {"met", "recovered"}
 
 
+@pytest.mark.ci
 def test_only_fair_requests_and_answers_are_owed():
     text = """
         protocol Door
@@ -262,6 +271,7 @@ def test_only_fair_requests_and_answers_are_owed():
     assert set(both) <= {"met", "recovered"}
 
 
+@pytest.mark.ci
 def test_a_goal_that_is_always_one_step_ahead_is_met():
     claim = "forall r: Round: Node.round = r leads to Node.round > r"
     assert endings(TICKS.replace("true leads to Node.done", claim), seeds=1) == {"recovered": 1}
@@ -270,7 +280,7 @@ def test_a_goal_that_is_always_one_step_ahead_is_met():
 # --- campaigns and reports -----------------------------------------------------------------------
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_safety_is_checked_in_the_stable_phase_and_reported_first():
     late = simulate(TICKS + "    safety early: Node.ticks < 20\n", seeds=1, steps=10)
     assert (late.violation.kind, late.violation.name) == ("property", "early")
@@ -300,6 +310,7 @@ def test_the_report_has_percentiles_and_the_faulty_runs_are_unchanged():
     assert 'name="answered"' in result.junit()
 
 
+@pytest.mark.slow
 def test_a_premise_that_never_holds_does_not_pass():
     result = simulate(PING.replace("true leads", "Sender.done and not Sender.done leads"))
     assert result.status == "unknown"
@@ -356,7 +367,7 @@ class Sender:
             self.ask()
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_played_code_has_to_make_progress(monkeypatch):
     monkeypatch.setattr(ModelBasedTest, "_executions", lambda *_: iter(()))
     monkeypatch.setattr(directed, "_CANDIDATES", 0)
@@ -372,6 +383,7 @@ def test_played_code_has_to_make_progress(monkeypatch):
     assert play(play=lazy, replay=found.schedule).violation == found.violation
 
 
+@pytest.mark.ci
 def test_a_premise_can_name_a_set():
     text = """
         protocol Drain

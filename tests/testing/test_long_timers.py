@@ -12,7 +12,7 @@ from accordant_runtime.simulation.faults import PRESETS
 from accordant_runtime.simulation.record import Taken
 from accordant_runtime.step import Timeout
 
-pytestmark = pytest.mark.usefixtures("no_scenarios")
+pytestmark = [pytest.mark.ci, pytest.mark.usefixtures("no_scenarios")]
 
 DELAYS = {"5s": 5_000, "hour": 3_600_000, "week": 604_800_000}
 
@@ -88,7 +88,8 @@ def only_seeds(monkeypatch):
     monkeypatch.setattr("accordant.pipeline.simulation.model_search._found", lambda *_: None)
 
 
-@pytest.mark.ci_cases("*-week-*", "*-5s-heartbeat")
+@pytest.mark.regression(only=["none-week-*"])
+@pytest.mark.slow(but=["none-week-*"])
 @pytest.mark.parametrize("setting", SETTINGS)
 @pytest.mark.parametrize("delay", DELAYS)
 @pytest.mark.parametrize("faults", ["all", "none"], ids=str)
@@ -131,7 +132,8 @@ class Replica:
         node.store("elements", sorted(self.elements))
 
 
-@pytest.mark.ci_cases("*-week-*", "*-5s-heartbeat")
+@pytest.mark.regression(only=["*-week-alone"])
+@pytest.mark.slow(but=["*-week-alone", "private-5s-heartbeat"])
 @pytest.mark.parametrize("setting", SETTINGS)
 @pytest.mark.parametrize("delay", DELAYS)
 @pytest.mark.parametrize("prefix", ["", "my_"], ids=["declared", "private"])
@@ -144,6 +146,8 @@ def test_played_code_passes_only_if_it_merges(built, prefix, delay, setting):
     assert result.ok, result.text
 
 
+@pytest.mark.regression(only=["heartbeat"])
+@pytest.mark.slow(only=["clocks"])
 @pytest.mark.parametrize("setting", ["heartbeat", "clocks"])
 def test_every_seed_fires_the_timer_and_none_fires_it_early(built, setting):
     path = built(gossip("week", setting))
@@ -172,11 +176,13 @@ safety few: forall n: Node: n.rounds < 3
 """
 
 
+@pytest.mark.regression
 def test_timers_fire_repeatedly_where_only_faults_happen(built):
     result = accordant.simulate(built(QUIET), seeds=8, jobs=1)
     assert result.violation.name == "few", result.text
 
 
+@pytest.mark.regression
 def test_runs_that_end_after_the_starts_are_unknown(built):
     result = accordant.simulate(built(gossip("5s", "alone")), seeds=2, steps=1, jobs=1)
     assert (result.status, result.exit_code) == ("unknown", 3)
@@ -204,12 +210,14 @@ safety calm: forall n: Node: not n.failed
 """
 
 
+@pytest.mark.regression
 def test_a_claim_that_only_a_disabled_fault_could_violate_is_unknown(built):
     result = accordant.simulate(built(RECOVERS), seeds=2, faults="none", jobs=1)
     assert (result.status, list(result.data["unchecked"])) == ("unknown", ["whole"])
     assert "--faults all" in result.text
 
 
+@pytest.mark.regression
 def test_code_that_omits_everything_does_not_pass(built):
     class Silent:
         def __init__(self, node):

@@ -27,7 +27,8 @@ def test_the_spec_is_proved(workload):
     assert accordant.verify(f"maelstrom/{workload}", infer=False, jobs=1).status == "proved"
 
 
-@pytest.mark.default_cases("broadcast")
+@pytest.mark.ci
+@pytest.mark.slow(but=["g_counter"])
 @pytest.mark.parametrize("workload", WORKLOADS)
 def test_a_correct_program_passes(workload):
     result = run(workload, "none", play_timeout=120)
@@ -42,12 +43,13 @@ def test_a_correct_program_passes(workload):
 
 
 @pytest.mark.ci
+@pytest.mark.slow(only=["g_set"])
 @pytest.mark.parametrize("workload", ["g_set", "pn_counter"])
 def test_an_invented_value_is_found(workload):
     assert run(workload, "invents", play_timeout=120).violation.name == "answers"
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_replicas_must_converge(tmp_path):
     result = run("broadcast", "silent", play_timeout=0.5, save=tmp_path / "messages.jsonl")
     assert result.violation.name == "convergence"
@@ -175,11 +177,12 @@ def received(tmp_path, **options):
     return bodies
 
 
+@pytest.mark.slow
 def test_ids_are_kept_between_played_nodes(tmp_path):
     assert {b["in_reply_to"] for b in received(tmp_path) if b["type"] == "Pong"} == {777}
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.parametrize("large", [False, True])
 def test_integers_fit_a_double_unless_asked(tmp_path, large):
     bodies = received(tmp_path, large_integers=large)

@@ -36,12 +36,15 @@ def run(*arguments):
     return accordant.simulate("maelstrom/broadcast", play=play, maelstrom=True, **options)
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_null_is_empty_and_only_clients_need_a_type():
     result = run()
     assert result.status == "no violation"
     assert "message" in {step["name"] for step in drawn(result)["steps"]}
 
 
+@pytest.mark.ci
 def test_a_reply_needs_a_type():
     with pytest.raises(accordant.UsageError, match="a reply to a client needs a `type`"):
         run("untyped")

@@ -27,7 +27,7 @@ def commit(code, **options):
     return accordant.simulate("two_phase_commit", play={"Participant": code}, **options)
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_correct_participant_reaches_every_branch():
     result = commit(f"{EXAMPLE}:Participant")
     assert result.status == "no violation", result.text
@@ -84,7 +84,7 @@ class Hangs(Participant):
             pass
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.usefixtures("no_scenarios")
 @pytest.mark.parametrize(
     ("code", "complaint", "length"),
@@ -118,7 +118,7 @@ def test_an_object_that_hangs_is_interrupted():
     assert "in finish" in result.violation.detail
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.usefixtures("no_scenarios")
 def test_omissions_can_be_allowed_and_still_hide_no_wrong_step():
     assert commit(IgnoresEarlyAborts, allow_omissions=True).ok
@@ -127,7 +127,7 @@ def test_omissions_can_be_allowed_and_still_hide_no_wrong_step():
     assert commit(VotesBeforeSaving, allow_omissions=True).status == "violation"
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.usefixtures("no_scenarios")
 def test_a_failure_that_does_not_recur_still_fails():
     calls = count()
@@ -179,18 +179,22 @@ class ForgetsTickets(Clerk):
         super().__init__(node)
 
 
+@pytest.mark.ci
+@pytest.mark.slow(but=["c2"])
 @pytest.mark.parametrize("name", ["Clerk", "c2"])
 def test_any_valid_pick_passes(tickets, name):
     result = accordant.simulate(tickets, play={name: Clerk}, seeds=3, steps=50)
     assert result.status == "no violation", result.text
 
 
+@pytest.mark.ci
 def test_no_hidden_pick_explains_a_lost_write(tickets):
     result = accordant.simulate(tickets, play={"Clerk": ForgetsTickets}, seeds=5, steps=50)
     assert result.status == "violation"
     assert len(result.schedule.steps) == 6, result.text
 
 
+@pytest.mark.ci
 def test_a_search_that_runs_out_is_unknown(tickets, monkeypatch):
     monkeypatch.setattr(monitor, "SEARCH", 0)
     monkeypatch.setattr("accordant.testing.model_based.campaign.SEARCH", 0)
@@ -201,7 +205,7 @@ def test_a_search_that_runs_out_is_unknown(tickets, monkeypatch):
 # --- other specs ---------------------------------------------------------------------------------
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_the_counterexample_of_a_flawed_spec_is_run(tmp_path):
     spec = tmp_path / "hasty.accord"
     text = (ROOT / "specs" / "two_phase_commit.accord").read_text()
@@ -219,12 +223,11 @@ def test_the_counterexample_of_a_flawed_spec_is_run(tmp_path):
 SIZES = {"flexible_paxos": 2}
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.usefixtures("no_scenarios")
 @pytest.mark.parametrize(
     "name", sorted(filter(runs_on_nodes, (p.stem for p in (ROOT / "generated").glob("[a-z]*.py"))))
 )
-@pytest.mark.slow_cases("[!cpt]*")
 def test_generated_code_behind_the_interface_passes(name, monkeypatch):
     monkeypatch.setattr(directed, "_CANDIDATES", 2)
     module = accordant.load(name)
@@ -254,6 +257,7 @@ async def crash_in_doubt(cluster):
         await cluster.variables("p1")
 
 
+@pytest.mark.ci
 def test_a_driven_cluster_has_played_nodes(accordant_simulator):
     run = partial(accordant_simulator, "two_phase_commit", answers={"can_commit": True})
     run(crash_in_doubt, play={"p1": Participant})
@@ -266,6 +270,7 @@ def test_a_cluster_of_processes_has_none(accordant_cluster):
         accordant_cluster("two_phase_commit", crash_in_doubt, play={"p1": Participant})
 
 
+@pytest.mark.ci
 @pytest.mark.usefixtures("no_scenarios")
 def test_the_fixture_fails_with_the_report(accordant_play):
     with pytest.raises(pytest.fail.Exception, match="to replay: accordant simulate"):
@@ -315,10 +320,10 @@ class Opener:
                     break
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 @pytest.mark.usefixtures("no_scenarios")
-@pytest.mark.parametrize(
-    "rights", [("Write", "Read"), pytest.param(("Read", "Write"), marks=pytest.mark.ci)]
-)
+@pytest.mark.parametrize("rights", [("Write", "Read"), ("Read", "Write")])
 def test_questions_with_different_arguments_get_their_own_answers(tmp_path, rights):
     spec, module = tmp_path / "access.accord", tmp_path / "access.py"
     spec.write_text(ACCESS, "utf-8")

@@ -74,6 +74,7 @@ def command(tmp_path):
 
 
 @pytest.mark.ci
+@pytest.mark.slow(but=["*harness*", "print('hello', flush=True)-*", "send('c1', type='Maybe')-*"])
 @pytest.mark.parametrize(
     ("code", "complaint"),
     [
@@ -113,7 +114,7 @@ def test_a_program_that_never_starts_is_invalid_input(command, on, code, complai
     assert complaint in capsys.readouterr().err
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_program_that_hangs_in_a_step_is_a_violation(command, capsys):
     assert main([*command("Prepare", "time.sleep(600)"), "--play-timeout", "3"]) == 1
     assert "did not answer `sync` with `sync_ok` within 3 s" in capsys.readouterr().out
@@ -126,8 +127,7 @@ def test_output_after_the_end_of_a_step_is_reported(command, capsys):
     assert "printed 'late' after `sync_ok`" in capsys.readouterr().out
 
 
-@pytest.mark.slow_cases("*")
-@pytest.mark.default_cases("15")
+@pytest.mark.slow
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])
 def test_a_signal_ends_the_program_too(command, number, tmp_path):
     hanging = tmp_path / "hanging"

@@ -53,6 +53,7 @@ def first_stuck(text, seeds, steps=4, **options):
     return next((run for run in runs if run.stuck), None)
 
 
+@pytest.mark.slow
 def test_a_call_that_outlasts_a_lease_is_a_livelock():
     assert first_stuck(LEASED, 4, call_times={"Job.work": 499}) is None
     run = first_stuck(LEASED, 4, call_times={"Job.work": 500})
@@ -61,6 +62,7 @@ def test_a_call_that_outlasts_a_lease_is_a_livelock():
     assert StableRun(run.module, run.monitor, schedule).play(strict=True).records == run.records
 
 
+@pytest.mark.slow
 def test_a_declared_drift_lets_a_lease_lapse():
     assert first_stuck(BEATS.replace("every 99", "every 89"), 8, steps=40) is None
     run = first_stuck(BEATS, 8, steps=40)
@@ -116,6 +118,7 @@ def test_the_most_specific_time_counts():
     assert set(call_times(module, 3).values()) == {3}
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("options", "message"),
     [
@@ -132,6 +135,7 @@ def test_a_wrong_call_time_is_refused(options, message):
         accordant.simulate(first_queue(), **options)
 
 
+@pytest.mark.ci
 def test_a_call_time_that_could_have_no_effect_is_refused():
     with pytest.raises(UsageError, match="Beats calls no service"):
         accordant.simulate(written(BEATS), call_time=1)

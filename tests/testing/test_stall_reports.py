@@ -13,6 +13,8 @@ from accordant.testing.model_based import directed
 from tests.testing.test_liveness import simulate
 from tests.testing.test_stable_time import first_stuck
 
+pytestmark = pytest.mark.ci
+
 LEASED = """
 protocol Leased
 clocks drift 0
@@ -87,7 +89,6 @@ def played(monkeypatch):
     return {"Sender": Sender}
 
 
-@pytest.mark.ci
 @pytest.mark.parametrize(
     ("times", "cause"),
     [
@@ -106,7 +107,6 @@ def test_only_the_calls_that_matter_are_blamed(times, cause):
     assert f"slow calls are the cause: {cause}" in explained(run).detail
 
 
-@pytest.mark.ci
 def test_only_a_step_that_draws_shows_a_fresh_value():
     result = stuck(DRAWS)
     lines = result.text.splitlines()
@@ -117,7 +117,6 @@ def test_only_a_step_that_draws_shows_a_fresh_value():
     assert result.html().count("fresh Token = token#") == 1
 
 
-@pytest.mark.ci
 @pytest.mark.parametrize("play", [False, True])
 def test_only_a_step_that_asks_shows_an_answer(play, played):
     result = stuck(ASKS, play=played if play else None)
@@ -129,7 +128,7 @@ def test_only_a_step_that_asks_shows_an_answer(play, played):
     assert int(counts[1]) + int(counts[2]) == len(steps)
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_the_report_says_that_time_ran_out(monkeypatch):
     assert "time ran out" not in stuck(ASKS).text
     monkeypatch.setattr(pipeline, "reproduce", out_of_time)
@@ -141,13 +140,12 @@ def test_the_report_says_that_time_ran_out(monkeypatch):
     assert "time ran out" in result.html()
 
 
-@pytest.mark.ci
 def test_a_test_of_played_code_says_so_too(monkeypatch, played):
     monkeypatch.setattr(play_pipeline, "shrunk", out_of_time)
     assert "time ran out before the failure was shrunk" in stuck(ASKS, play=played).text
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_the_time_includes_shrinking(monkeypatch):
     clock = SimpleNamespace(now=0)
 

@@ -9,7 +9,7 @@ from accordant.testing.model_based import directed
 
 from tests.testing.wrapped import Wrapped
 
-pytestmark = pytest.mark.usefixtures("no_scenarios")
+pytestmark = [pytest.mark.ci, pytest.mark.usefixtures("no_scenarios")]
 
 
 @pytest.fixture(autouse=True)
@@ -102,6 +102,7 @@ class OnlyMetrics(Clerk):
         self.node.set_timer("metrics", 100)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("code", [Clerk, Polls])
 def test_correct_timers_pass(play, code):
     result = play(code)
@@ -109,6 +110,7 @@ def test_correct_timers_pass(play, code):
     assert result.data["unobserved_timeouts"] == {}
 
 
+@pytest.mark.regression
 @pytest.mark.parametrize("code", [CancelsAll, StopsPolling])
 def test_a_timer_of_an_earlier_step_must_keep_running(play, code):
     result = play(code)
@@ -118,7 +120,7 @@ def test_a_timer_of_an_earlier_step_must_keep_running(play, code):
     assert play(code, allow_omissions=True).ok
 
 
-@pytest.mark.ci
+@pytest.mark.regression
 def test_an_unrelated_private_timer_is_no_pass(play):
     result = play(OnlyMetrics)
     assert (result.status, result.exit_code) == ("unknown", 3)
@@ -128,6 +130,7 @@ def test_an_unrelated_private_timer_is_no_pass(play):
     assert play(OnlyMetrics, allow_omissions=True).ok
 
 
+@pytest.mark.slow
 def test_a_private_timer_that_has_not_fired_yet_is_mentioned(play):
     schedule = play(CancelsAll).schedule
     result = play(OnlyMetrics, replay=schedule)
@@ -149,7 +152,7 @@ def lease(role, delay, **options):
     )
 
 
-@pytest.mark.ci
+@pytest.mark.regression
 def test_with_clocks_a_delay_may_be_longer_but_not_shorter():
     assert lease("Server", lambda _: 2000).ok
     assert lease("Server", lambda _: 5000).ok
@@ -158,6 +161,7 @@ def test_with_clocks_a_delay_may_be_longer_but_not_shorter():
         assert "`arm expiry` fires 1 ms earlier" in result.violation.detail, result.text
 
 
+@pytest.mark.regression
 def test_with_clocks_a_lost_timer_is_found_before_its_deadline():
     class CancelsOnGrant(Wrapped):
         def handle(self, src, body):

@@ -45,6 +45,7 @@ def source(claims: str) -> Source:
     return Source("examples.accord", CONTEXT + claims)
 
 
+@pytest.mark.slow
 def test_the_examples_are_proved() -> None:
     report = decide_claims(
         compile_source(source(EXAMPLES + LEMMAS)).model, VerifyOptions(vacuity=False)
@@ -53,6 +54,7 @@ def test_the_examples_are_proved() -> None:
     assert len(report.properties) >= len(BUILTINS)
 
 
+@pytest.mark.slow
 def test_the_interpreter_finds_the_examples_true() -> None:
     found = search(Machine(Spec(source(EXAMPLES))))
     assert (found.violation, found.undecided) == (None, {})

@@ -115,6 +115,7 @@ def test_build_reports_a_note_and_succeeds(tmp_path: Path) -> None:
     assert (checked.text, checked.data["notes"]) == ("", result.data["notes"])
 
 
+@pytest.mark.slow
 def test_the_manuals_examples_are_proved_and_only_the_first_grows(tmp_path: Path) -> None:
     notes = []
     for name in ("growing", "bounded"):

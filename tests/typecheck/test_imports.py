@@ -114,6 +114,7 @@ def test_the_module_names_the_file_and_both_hashes_follow_it(tmp_path: Path) -> 
     assert not {line for line in first.split("\n") if "_SHA256: " in line} & {*second.split("\n")}
 
 
+@pytest.mark.slow
 def test_the_result_cache_notices_an_edit(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("ACCORDANT_CACHE", str(tmp_path / "cache"))
     assert accordant.verify(write(tmp_path), jobs=1).status == "proved"
@@ -153,6 +154,7 @@ def test_the_editor_shows_an_imported_error_at_the_import(tmp_path: Path) -> Non
     )
 
 
+@pytest.mark.ci
 def test_the_editor_verifies_with_the_imported_files(tmp_path: Path) -> None:
     content = write(tmp_path).read_bytes()
     imports = {Path("lib/logs.accord"): LOGS, Path("lib/terms.accord"): TERMS}
@@ -182,6 +184,8 @@ invariant ok: true
 """
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_the_check_of_delays_notices_an_edit_of_an_imported_file(tmp_path):
     spec, statuses = tmp_path / "main.accord", []
     spec.write_text(DELAYS)

@@ -31,8 +31,7 @@ def mutant(text: str, random_: random.Random) -> str:
     return "\n".join(lines)
 
 
-@pytest.mark.slow_cases("*")
-@pytest.mark.default_cases("tests/specs/all_systems.accord")
+@pytest.mark.slow
 @pytest.mark.parametrize("name", SPECS)
 def test_mutants(name: str) -> None:
     text = (ROOT / name).read_text(encoding="utf-8")

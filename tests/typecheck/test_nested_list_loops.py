@@ -25,6 +25,7 @@ scenario equal_lines_count_and_an_order_expires_once:
 """
 
 
+@pytest.mark.ci
 def test_equal_elements_of_an_inner_list_all_count(tmp_path):
     spec = tmp_path / "sweep.accord"
     spec.write_text(SWEEP)

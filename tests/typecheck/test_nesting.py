@@ -63,6 +63,7 @@ def refusal(text):
     return found.message
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("kind", CHAINS)
 def test_a_short_chain_compiles(kind):
     load(chain(kind, 8))
@@ -73,17 +74,21 @@ def test_a_chain_beyond_the_documented_depth_compiles_if_python_can_follow_it(ki
     compile_source(Source("deep.accord", chain(kind, 50)))
 
 
+@pytest.mark.ci
+@pytest.mark.slow(but=["constants-250-False", "procedures-250-False", "records-900-True"])
 @pytest.mark.parametrize(("length", "backwards"), [(250, False), (900, True)])
 @pytest.mark.parametrize("kind", CHAINS)
 def test_a_long_chain_is_refused(kind, length, backwards):
     assert "more than 200 levels deep" in refusal(chain(kind, length, backwards))
 
 
+@pytest.mark.ci
 def test_a_long_cycle_is_refused():
     text = chain("functions", 250).replace("int = x\n", "int = d0(x)\n")
     assert "more than 200 levels deep" in refusal(text)
 
 
+@pytest.mark.slow
 def test_a_long_chain_of_imports_is_refused(tmp_path):
     for n in range(400):
         (tmp_path / f"m{n}.accord").write_text(f"protocol M{n}\nimport m{n + 1}\n")
@@ -91,6 +96,7 @@ def test_a_long_chain_of_imports_is_refused(tmp_path):
         compile_file(tmp_path / "m0.accord")
 
 
+@pytest.mark.slow
 def test_an_operation_may_have_many_early_returns():
     returns = "".join(f"        if n = {n}: return\n" for n in range(30))
     text = HEAD.replace(" n += 1\n", f"\n{returns}        n += 1\n")

@@ -69,6 +69,7 @@ def test_an_error_in_a_postponed_property_hides_those_about_channels():
     assert lines(f"{text}safety wrong: missing\n") == [10]
 
 
+@pytest.mark.slow
 def test_a_search_finds_the_nodes_of_a_walk_in_its_order():
     spec = compile_file(Path(__file__).parents[1] / "specs/all_constructs.accord").protocol
     whole, *below = checked.walk(spec)

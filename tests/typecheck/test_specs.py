@@ -3,6 +3,7 @@
 from collections.abc import Iterator
 from typing import get_args
 
+import pytest
 from accordant.typecheck.tree import checked, types
 from msgspec import Struct
 
@@ -152,6 +153,7 @@ def test_all_constructs_has_them_all() -> None:
     assert {class_.__name__ for class_ in wanted - used} == set()
 
 
+@pytest.mark.ci
 def test_all_constructs_has_every_operator() -> None:
     protocol = checked_file("tests/specs/all_constructs.accord")
     nodes = list(everything(protocol, set()))

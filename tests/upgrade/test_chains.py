@@ -45,6 +45,8 @@ SERVICE_UNLIMITED = edited(
 CONSTANT = edited(QUOTA, "parameter cap: cap >= 1", "const cap: int\nassume positive: cap >= 1")
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("limited", "unlimited"),
     [(QUOTA, UNLIMITED), (SERVICE_QUOTA, SERVICE_UNLIMITED), (CONSTANT, UNLIMITED)],
@@ -120,6 +122,8 @@ def test_a_revert_can_roll_if_the_second_version_only_adds():
     composed("rolling", NO_LEVELS, LEVELS, NO_LEVELS)
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_a_field_that_comes_back_gets_its_new_default():
     third = edited(LEVELS, "int = 1", "int = 2", *SPARE)
     assert "on_note" in violation(composed("rolling", LEVELS, NO_LEVELS, third))
@@ -146,6 +150,8 @@ def test_a_message_and_a_timer_that_come_back_are_new():
     assert names == ("Note_old", "later_old")
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_a_late_call_keeps_its_code_if_a_version_between_does_not_call_it():
     second = edited(
         SERVICE_QUOTA,
@@ -172,6 +178,7 @@ ROWS_2 = edited(ROWS, "n: int)", "n: int, v: int = 1)")
 ROWS_3 = edited(ROWS, "n: int)", "n: int, v: int = 2)")
 
 
+@pytest.mark.slow
 def test_a_default_changes_and_the_first_rows_keep_the_earlier_one():
     claim = "safety known: S.row is some r implies r.v {}\n"
     assert is_proved(composed("rolling", ROWS, ROWS_2, ROWS_3 + claim.format(">= 1")))
@@ -179,6 +186,7 @@ def test_a_default_changes_and_the_first_rows_keep_the_earlier_one():
     assert violation(composed("stop", ROWS, unused, ROWS_3 + claim.format("= 2")))
 
 
+@pytest.mark.slow
 def test_only_the_previous_version_must_not_meet_a_new_value():
     """The second version adds a member, and the third stores it."""
     first = edited(ROWS, "record Row(n: int)", "enum Row: Red, Green", "Row(1)", "Red")
@@ -197,13 +205,14 @@ def simulated(folder, *texts, options=()):
     return run("simulate", paths[-1], *earlier, "--seeds", "3", "--jobs", "1", *options)
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_each_simulated_version_has_its_own_parameter(tmp_path):
     third = QUOTA.partition("safety")[0]
     result = simulated(tmp_path, third, UNLIMITED, third, options=("--nodes", "cap=1,cap_old=3"))
     assert result.code == 0, result.out + result.err
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("texts", "change"),
     [((ROWS, ROWS_2, ROWS_3), "changes its default"), ((LEVELS, NO_LEVELS, LEVELS), "comes back")],
@@ -243,6 +252,8 @@ FILLED = edited(
 )
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("old", "new", "mode", "message"),
     [
@@ -258,5 +269,6 @@ def test_the_keys_of_a_bucket_are_not_stored(old, new, mode, message):
         composed(mode, old, new)
 
 
+@pytest.mark.ci
 def test_the_keys_of_a_bucket_can_be_computed_from_its_objects():
     assert is_proved(composed("stop", BUCKET, FILLED))

@@ -29,7 +29,8 @@ def migrating(text: str, *lines: str) -> str:
     return text[:start] + "".join(f"    {line}\n" for line in lines) + text[start:]
 
 
-@pytest.mark.default_cases("stop_old_output-agree", "upgrade_resets_counter-s")
+@pytest.mark.regression
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("name", "claim"),
     [
@@ -68,6 +69,8 @@ safety s: forall n: N: old(done(n)) implies done(n)
 """
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 @pytest.mark.parametrize("mode", ["stop", "rolling"])
 @pytest.mark.parametrize(
     ("old", "new"),
@@ -90,12 +93,15 @@ def test_a_step_property_sees_the_upgrade(old: str, new: str, mode: str) -> None
     assert result.data["upgrade"][mode]["execution"]["violates"] == "s"
 
 
+@pytest.mark.ci
 def test_the_counterexample_shows_the_overwritten_value() -> None:
     result = check(*pair("upgrade_resets_counter"), mode="rolling")
     assert result.counterexample is not None
     assert [*result.counterexample.steps[-1]["changed"]["variables"].values()] == ["0"]
 
 
+@pytest.mark.ci
+@pytest.mark.slow(but=["more-stop"])
 @pytest.mark.parametrize("mode", ["stop", "rollback"])
 @pytest.mark.parametrize(
     "new",
@@ -110,11 +116,16 @@ def test_a_counter_that_is_kept_is_proved(new: str, mode: str) -> None:
     assert check(COUNTER, new, mode=mode).claim(mode).status == "proved"
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_a_step_property_sees_the_rollback() -> None:
     new = migrating(COUNTER, "on upgrade: x := old(x) + 1", "on rollback: x := old(x) - 1")
     assert modes(check(COUNTER, new)) == ["proved", "proved", "refuted"]
 
 
+@pytest.mark.regression(only=["stop"])
+@pytest.mark.ci
+@pytest.mark.slow(but=["stop"])
 @pytest.mark.parametrize("mode", ["stop", "rolling"])
 def test_a_step_property_sees_the_earlier_upgrades_of_a_chain(mode: str) -> None:
     reset = migrating(COUNTER, "on upgrade: x := 0")
@@ -138,7 +149,9 @@ BY_OUTPUT = edited(ONCE, ("CLAIM", "output Decided(v) and output Decided(w)"))
 BY_GHOST = edited(ONCE, ("CLAIM", "v in all and w in all"))
 
 
-@pytest.mark.default_cases("variable-rolling")
+@pytest.mark.regression(only=["*-rolling", "variable-stop"])
+@pytest.mark.ci
+@pytest.mark.slow(but=["*-rolling", "variable-stop"])
 @pytest.mark.parametrize("mode", [pytest.param("stop", marks=ci), "rolling"])
 @pytest.mark.parametrize(
     ("old", "new", "lost"),
@@ -167,6 +180,8 @@ def test_a_claim_that_starts_afresh_is_unknown(old: str, new: str, lost: str, mo
     assert f"in place of `{lost}`" in result.data["upgrade"][mode]["reason"]
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 @pytest.mark.parametrize("mode", [pytest.param("stop", marks=ci), "rolling"])
 @pytest.mark.parametrize(
     ("migration", "passes"),
@@ -191,6 +206,8 @@ def test_a_claim_that_moves_to_another_variable_gets_a_note() -> None:
     assert "only the old version's `s` reads `x`" in check(old, new, mode="rolling").text
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_a_ghost_that_the_stop_overwrites_is_unknown() -> None:
     new = migrating(BY_GHOST, "on upgrade: done := false") + "on upgrade: all := {}\n"
     result = check(BY_GHOST, new, mode="stop")
@@ -214,6 +231,8 @@ invariant i: forall v: V: sent Learn(v) implies A.chosen = some v
 """
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_a_claim_of_both_versions_reads_what_old_nodes_store() -> None:
     new = edited(AGREE, ("role B", "    on upgrade: chosen := none\nrole B"))
     new = migrating(new, "on upgrade: known := none")
@@ -221,6 +240,8 @@ def test_a_claim_of_both_versions_reads_what_old_nodes_store() -> None:
     assert modes(check(AGREE, new))[:2] == ["proved", "refuted"]
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_a_history_remembers_the_volatile_state_from_before_a_stop() -> None:
     old = """protocol P
 opaque V
@@ -239,6 +260,7 @@ invariant i: forall v: V: had(v) implies N.used
     assert check(old, edited(old, ("used", "spent")), mode="stop").status == "refuted"
 
 
+@pytest.mark.ci
 def test_a_claim_that_the_new_version_drops_is_named() -> None:
     new = edited(COUNTER, ("safety s: forall n: N: old(n.x) <=", "safety t: forall n: N: 0 <="))
     (note,) = check(COUNTER, new, mode="rolling").data["upgrade"]["notes"]
@@ -258,14 +280,17 @@ def marked(text: str, variable: str) -> str:
     return f"{head}{role}{rest}invariant same: N.{variable} = R.value\n"
 
 
-@ci
+@pytest.mark.regression
+@pytest.mark.ci
 def test_a_register_is_model_checked_across_the_upgrade_and_the_rollback() -> None:
     result = check(REGISTER, migrating(MOVED, "on upgrade: val2 := old(value)"))
     assert modes(result) == ["proved", "proved", "refuted"]
     assert "atomic is only model checked" in result.data["upgrade"]["rolling"]["reason"]
 
 
-@ci
+@pytest.mark.regression(only=["rolling"])
+@pytest.mark.slow(only=["stop"])
+@pytest.mark.ci
 @pytest.mark.parametrize("mode", ["stop", "rolling"])
 def test_linearization_points_are_proved_across_the_upgrade(mode: str) -> None:
     old, new = marked(REGISTER, "value"), marked(MOVED, "val2")
@@ -275,6 +300,8 @@ def test_linearization_points_are_proved_across_the_upgrade(mode: str) -> None:
     assert check(old, new, mode=mode).status == "refuted"
 
 
+@pytest.mark.regression(only=[""])
+@pytest.mark.slow(but=[""])
 @pytest.mark.parametrize("by", [pytest.param("", marks=ci), " by stop"])
 def test_verify_checks_the_upgrade_that_the_spec_names(by: str) -> None:
     line = f'request Inc\nupgrades from "v1.accord"{by}\n'

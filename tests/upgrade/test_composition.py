@@ -43,6 +43,8 @@ def violation(system: Composed) -> list[str]:
     return [step.action.handler for step in found.trace.steps]
 
 
+@pytest.mark.ci
+@pytest.mark.slow(only=["two_phase_commit"])
 @pytest.mark.parametrize("name", ["two_phase_commit", "timed_lease", "reliable_broadcast"])
 def test_a_spec_with_itself_gains_only_restarts(name: str) -> None:
     spec = compile_spec(f"specs/{name}.accord")
@@ -52,6 +54,7 @@ def test_a_spec_with_itself_gains_only_restarts(name: str) -> None:
     assert all(actions[action.name] == action for action in spec.model.actions)
 
 
+@pytest.mark.slow
 def test_only_the_changed_handlers_are_doubled() -> None:
     system = composed("rolling", JOBS, edited(JOBS, "tries[key] := true", "tries[key] := false"))
     old, new = system.versions
@@ -59,6 +62,7 @@ def test_only_the_changed_handlers_are_doubled() -> None:
     assert new.actions - old.actions == {"Boss.on_request_add"}
 
 
+@pytest.mark.slow
 def test_a_handler_that_only_gains_ghost_code_stays_one() -> None:
     new = edited(ELECTION, "reply Vote", "reply Vote\n        cast += self")
     new += (
@@ -69,7 +73,7 @@ def test_a_handler_that_only_gains_ghost_code_stays_one() -> None:
     assert is_proved(system)
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_forgotten_rename_is_refuted_and_a_migration_repairs_it() -> None:
     forgotten = composed("rolling", ELECTION, RENAMED)
     assert [warning.code.value for warning in forgotten.warnings] == ["W109"]
@@ -81,7 +85,7 @@ def test_a_forgotten_rename_is_refuted_and_a_migration_repairs_it() -> None:
     assert is_proved(composed("stop", ELECTION, renamed))
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_rolling_back_needs_its_own_migration() -> None:
     same_quorum = "2 * size > total", "size >= total"
     assert "rollback" in violation(composed("rollback", ELECTION, edited(MIGRATED, *same_quorum)))
@@ -122,6 +126,7 @@ MIGRATIONS = {
 
 
 @pytest.mark.ci
+@pytest.mark.slow(only=["maps", "options"])
 @pytest.mark.parametrize("name", MIGRATIONS)
 def test_an_upgrade_does_not_change_what_formulas_see(name: str) -> None:
     body = MIGRATIONS[name].replace(";", "\n        ")
@@ -148,6 +153,7 @@ def test_an_upgrade_does_not_change_what_formulas_see(name: str) -> None:
     assert failures(composed("rolling", old, wrong).model, set()) == ["same"]
 
 
+@pytest.mark.ci
 def test_an_old_node_drops_the_fields_that_it_does_not_know() -> None:
     old = """protocol P
 record R(x: bool)
@@ -165,6 +171,8 @@ safety echo: forall r: R: sent Back(r) implies sent There(r)
     assert is_proved(composed("stop", old, new))
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_a_stop_keeps_the_messages_of_durable_links() -> None:
     old = """protocol P
 request Go
@@ -192,6 +200,7 @@ def test_a_member_that_the_old_version_lacks_prevents_a_rollback() -> None:
     assert violation(composed("rollback", old, new))[-2:] == ["on_request_go", "rollback"]
 
 
+@pytest.mark.ci
 def test_an_upgrade_of_a_role_that_never_crashes_is_a_pause() -> None:
     old = "protocol P\nrequest Go\noutput Once\nrole N never crashes:\n    done: bool\n"
     old += "    on request Go when not done:\n        done := true\n        output Once\n"
@@ -213,7 +222,7 @@ def test_an_upgrade_of_a_role_that_never_crashes_is_a_pause() -> None:
     )
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_the_stop_migrates_global_ghosts_and_may_assume() -> None:
     old = (
         edited(ELECTION, "reply Vote", "reply Vote\n        had += self") + "ghost had: set Voter\n"
@@ -231,8 +240,8 @@ def test_the_stop_migrates_global_ghosts_and_may_assume() -> None:
     assert is_proved(composed("stop", old, new), "invariant i: stopped implies all = Voter")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("mode", ["rolling", "stop", "rollback"])
-@pytest.mark.ci
 def test_a_chain_reads_a_node_through_all_migrations(mode: Mode) -> None:
     second = edited(MIGRATED, "2 * size > total", "size >= total")
     forgets = edited(ELECTION, "voted", "backs")
@@ -242,7 +251,7 @@ def test_a_chain_reads_a_node_through_all_migrations(mode: Mode) -> None:
     assert not is_proved(composed(mode, ELECTION, edited(ELECTION, "voted", "choice"), third))
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_roles_come_and_go() -> None:
     told = "\n            output Elected\n            broadcast Won to Watcher"
     more = edited(ELECTION, "Enough: output Elected", f"Enough:{told}")
@@ -254,12 +263,15 @@ def test_roles_come_and_go() -> None:
     assert "Watcher.upgrade" not in grown.upgrade_actions
 
 
+@pytest.mark.ci
+@pytest.mark.slow(but=["a state is renamed", "constants are added"])
 @pytest.mark.parametrize("name", EDITS)
 def test_edits_compose_with_all_their_lemmas(name: str) -> None:
     system = composed("rolling", JOBS, edited(JOBS, *EDITS[name]))
     assert len(system.extended(system.lemmas).model.properties) == 1 + len(system.lemmas)
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("edit", "message"),
     [
@@ -283,6 +295,8 @@ def test_what_has_no_meaning_is_refused(edit: tuple[str, ...], message: str) -> 
     assert "done" in migrations(*versions(JOBS, new)).moves["upgrade"]["Worker"].kept
 
 
+@pytest.mark.ci
+@pytest.mark.slow(but=["*-is volatile"])
 @pytest.mark.parametrize(
     ("edit", "message"),
     [

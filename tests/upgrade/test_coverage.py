@@ -60,6 +60,8 @@ def test_an_added_sender_is_unexpected_for_the_old_version() -> None:
     composed("rolling", both, edited(both, ("open := true", "open := false")))
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 @pytest.mark.parametrize("mode", ["stop", "rolling"])
 def test_joining_is_not_covered_if_the_old_code_counted_all_nodes(mode: Mode) -> None:
     new = edited(ELECTION, ("if votes includes Enough: output Elected", "if false: output Elected"))
@@ -97,6 +99,7 @@ role Node:
 """
 
 
+@pytest.mark.regression
 @pytest.mark.ci
 def test_a_stop_follows_earlier_upgrades_that_were_rolled(tmp_path: Path) -> None:
     """Only a mix of the first two versions sets `odd`, which only the third forbids."""

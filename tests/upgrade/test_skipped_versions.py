@@ -25,6 +25,7 @@ _FREE = "const limit: int"
 _ASSUMED = f"{_FREE}\nassume large: limit > 5"
 
 
+@pytest.mark.regression
 @pytest.mark.parametrize(
     ("heads", "skips"),
     [

@@ -39,7 +39,7 @@ def modes(result: VerifyResult) -> list[str]:
     return [result.claim(mode).status for mode in ("stop", "rolling", "rollback")]
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "edit", [pytest.param(e, marks=[] if e == "variable" else [slow]) for e in specs.EDITS]
 )
@@ -49,7 +49,7 @@ def test_everyday_edits_roll_and_roll_back(edit: str) -> None:
     assert modes(result) == ["proved"] * 3
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_forgotten_rename_is_refuted_in_each_versions_names_and_lines() -> None:
     result = check(specs.ELECTION, specs.RENAMED)
     assert (result.status, result.exit_code) == ("refuted", 1)
@@ -75,18 +75,20 @@ def test_a_forgotten_rename_is_refuted_in_each_versions_names_and_lines() -> Non
     assert not Path("generated").exists()
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_rename_with_its_migration_rolls() -> None:
     result = check(specs.ELECTION, specs.MIGRATED, mode="rolling")
     assert (result.status, modes(result)) == ("safe to roll", ["proved", "proved", "not checked"])
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_rolling_back_needs_the_reverse_migration() -> None:
     assert modes(check(specs.ELECTION, specs.MIGRATED))[2] in ("refuted", "not possible")
     assert modes(check(specs.ELECTION, specs.REVERSIBLE)) == ["proved"] * 3
 
 
+@pytest.mark.regression(only=["meaning"])
+@pytest.mark.slow(but=["meaning"])
 @pytest.mark.ci
 @pytest.mark.parametrize(
     ("old", "new"),
@@ -104,12 +106,12 @@ def test_versions_that_cannot_be_mixed_are_safe_after_a_stop(old: str, new: str)
     assert check(old, new, mode="rolling").exit_code == 1
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_stop_does_not_excuse_data_that_the_new_version_misreads() -> None:
     assert check(specs.READ_MAJORITY, specs.READ_ONE, mode="stop").status == "refuted"
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_rolling_can_be_safe_where_rolling_back_is_not() -> None:
     result = check(specs.ELECTION, specs.ABSTAINING)
     assert (result.status, modes(result)) == ("safe to roll", ["proved", "proved", "refuted"])
@@ -119,7 +121,7 @@ def test_rolling_can_be_safe_where_rolling_back_is_not() -> None:
     assert (upgrade.proved, upgrade.rollback) == ("rolling", False)
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_the_fix_of_an_unsafe_version_needs_the_override() -> None:
     result = check(specs.FORGETFUL, specs.ELECTION)
     assert (result.status, result.data["upgrade"]["unsafe"]) == ("refuted", "v1.accord")
@@ -144,7 +146,7 @@ def test_a_chain_is_one_system() -> None:
     assert "(version 1): upgrade to version 2" in result.text
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_spec_can_ask_for_a_stop_only() -> None:
     declared = edited(specs.ORDERS, ("opaque", 'upgrades from "v1.accord" by stop\n\nopaque'))
     result = check(specs.ORDERS, edited(declared, *specs.EDITS["guard"]))
@@ -181,13 +183,14 @@ def test_a_cached_result_depends_on_the_old_version() -> None:
     assert check(specs.FORGETFUL, specs.ELECTION, mode="rolling").status == "refuted"
 
 
+@pytest.mark.ci
 def test_a_broken_new_version_is_reported_alone() -> None:
     result = check(specs.ELECTION, specs.FORGETFUL)
     assert result.claim("one_leader").status == "refuted"
     assert result.text.splitlines()[-2] == "The upgrade was not checked."
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_the_old_version_can_be_a_module_whose_spec_is_unchanged() -> None:
     written(specs.ORDERS, edited(specs.ORDERS, *specs.EDITS["variable"]))
     module = accordant.build("v1.accord", unproved=True)
@@ -265,6 +268,7 @@ def test_a_migration_that_omits_old_gets_advice(read: str) -> None:
         check(METER, in_seconds(f"on upgrade: seconds := 60 * {read}"))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("back", [(), ("on rollback: minutes := old(seconds) // 60",)])
 def test_a_rollback_that_loses_data_is_noted(back: tuple[str, ...]) -> None:
     result = check(METER, in_seconds("on upgrade: seconds := 60 * old(minutes)", *back))
@@ -272,6 +276,8 @@ def test_a_rollback_that_loses_data_is_noted(back: tuple[str, ...]) -> None:
     assert any("rolling back resets `minutes`" in note for note in notes) == (not back)
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_a_stop_keeps_a_message_that_only_the_old_version_sends_reliably() -> None:
     old = """\
 protocol Orders
@@ -294,6 +300,7 @@ safety positive: Server.total >= 0
     assert check(old, new, mode="stop").claim("stop").status == "refuted"
 
 
+@pytest.mark.regression
 @pytest.mark.ci
 def test_a_stop_loses_a_message_that_only_the_new_version_sends_reliably() -> None:
     old = """\

@@ -95,8 +95,8 @@ class Role:
             assert sorted(map(shown, objects.each(items))) == sorted(map(shown, real)), call
 
 
+@pytest.mark.slow(but=["specs/reliable_broadcast.accord", "specs/timed_lease.accord"])
 @pytest.mark.parametrize("path", [*CHEAP, *(pytest.param(p, marks=pytest.mark.ci) for p in OTHERS)])
-@pytest.mark.slow_cases("*/raft.accord", "*/multi_paxos*", "*/three_phase*", "*/viewstamped*")
 def test_real_steps_are_the_models_and_the_predicted_ones(path):
     compiled, text = compile_spec(path), emitted(path)
     code, ran = compile(text, path, "exec", dont_inherit=True), []

@@ -129,11 +129,13 @@ def check_programs(seeds):
     assert counts["both raise"], counts
 
 
+@pytest.mark.ci
 def test_random_programs():
     check_programs(range(25))
 
 
-@pytest.mark.ci_cases("100")
+@pytest.mark.ci
+@pytest.mark.slow(but=["100"])
 @pytest.mark.parametrize("count", [100, 300])
 def test_many_random_programs(count):
     check_programs(range(25, 25 + examples(count)))

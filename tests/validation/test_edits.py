@@ -88,7 +88,7 @@ HARMLESS = {
 }
 
 
-@pytest.mark.default_cases("cleared in place", "explicit default", "renamed local")
+@pytest.mark.slow
 @each(HARMLESS, cheap=10)
 def test_a_harmless_edit_passes(edits):
     assert [c for c in verdict(edited(edits)).checks if c.status != "validated"] == []
@@ -116,6 +116,8 @@ BUGS = {
 }
 
 
+@pytest.mark.regression(only=["effect that holds its list"])
+@pytest.mark.slow(but=["effect that holds its list", "lost write", "timer"])
 @pytest.mark.ci
 @pytest.mark.parametrize(("part", "old", "new"), BUGS.values(), ids=BUGS)
 def test_a_bug_is_found_and_confirmed(part, old, new):
@@ -123,7 +125,7 @@ def test_a_bug_is_found_and_confirmed(part, old, new):
     assert found[part].difference.code != found[part].difference.model
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_dropped_copy_is_found():
     path = "specs/fast_paxos.accord"
     found = verdict(edited([("= set(self.promises)", "= self.promises")], path), path)
@@ -131,6 +133,7 @@ def test_a_dropped_copy_is_found():
     assert any("holds the mutable" in line for line in lines), found
 
 
+@pytest.mark.regression
 @pytest.mark.ci
 def test_a_set_that_is_recovered_as_a_frozenset_is_found():
     path, stored = "specs/two_phase_commit.accord", "cast(frozenset[Transaction], write.value)"
@@ -152,6 +155,7 @@ role Node:
 """
 
 
+@pytest.mark.ci
 def test_messages_of_two_types_must_keep_their_order_on_a_fifo_link():
     spec = compile_text(ORDERED)
     text = emit(spec.protocol, spec_path="ordered.accord", proved=False)
@@ -179,6 +183,7 @@ OUTSIDE = {
 }
 
 
+@pytest.mark.slow(but=["edited library routine", "return in a loop"])
 @each(OUTSIDE, cheap=2)
 def test_code_outside_the_subset_is_not_validated(edits):
     assert verdict(edited(edits)).status == "unsupported"
@@ -299,6 +304,7 @@ def behaviour(text):
     return repr(steps)
 
 
+@pytest.mark.regression
 @each(SUBTLE)
 def test_a_change_that_rests_on_a_detail_of_python_is_not_validated(edits):
     text = edited(edits)

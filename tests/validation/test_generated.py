@@ -18,10 +18,11 @@ def assert_read(texts):
     assert statuses.count("validated") >= 0.98 * len(statuses) > 0
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "seeds",
     [
-        pytest.param((*range(8), 151), marks=pytest.mark.ci, id="few"),
+        pytest.param((*range(8), 151), id="few"),
         pytest.param(range(8, 400), marks=pytest.mark.soak("test_constants"), id="many"),
     ],
 )
@@ -29,10 +30,11 @@ def test_constants(seeds):
     assert_read(map(spec_of_seed, seeds))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "seeds",
     [
-        pytest.param(range(1), marks=pytest.mark.ci, id="few"),
+        pytest.param(range(1), id="few"),
         pytest.param(range(1, 100), marks=pytest.mark.soak("test_searches"), id="many"),
     ],
 )

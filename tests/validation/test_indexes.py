@@ -12,6 +12,8 @@ from accordant.validation.validator import validate
 
 from tests.compiling import compile_text
 
+pytestmark = pytest.mark.ci
+
 STORE = """protocol P
 opaque Key
 request Go(key: Key, n: int)
@@ -90,7 +92,7 @@ def emitted(name):
     return module_for(SPECS[name])
 
 
-@pytest.mark.ci
+@pytest.mark.slow(but=["helper", "lists"])
 @pytest.mark.parametrize("name", SPECS)
 def test_a_search_is_validated_with_its_index(name):
     found = verdict(SPECS[name], emitted(name))
@@ -123,7 +125,7 @@ def mutant(name, old, new):
     return verdict(SPECS[name], module.replace(old, new))
 
 
-@pytest.mark.ci
+@pytest.mark.slow(but=["a strict bound", "another guard"])
 @pytest.mark.parametrize("name", DIFFERENT)
 def test_a_wrong_query_or_entry_differs(name):
     found = mutant(*DIFFERENT[name])
@@ -149,7 +151,7 @@ REFUSED = {
 """The same, and why the runtime may then not keep the contract."""
 
 
-@pytest.mark.ci
+@pytest.mark.slow(but=["a dependency less"])
 @pytest.mark.parametrize("name", REFUSED)
 def test_an_index_that_the_runtime_cannot_keep_is_not_validated(name):
     *edit, reason = REFUSED[name]
@@ -158,7 +160,7 @@ def test_an_index_that_the_runtime_cannot_keep_is_not_validated(name):
     assert found.status in ("unsupported", "differs")
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_search_between_a_noted_write_and_its_change_is_not_validated(monkeypatch):
     monkeypatch.setattr(Indexes, "with_searches_first", lambda _, statements: statements)
     found = verdict(SPECS["assigned"], module_for(SPECS["assigned"]))
@@ -172,7 +174,7 @@ MAPPED = {
 }
 
 
-@pytest.mark.ci
+@pytest.mark.regression
 @pytest.mark.parametrize("name", MAPPED)
 def test_elements_in_place_of_the_values_made_of_them_differ(name, monkeypatch):
     text = MAPPED[name]

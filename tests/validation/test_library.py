@@ -94,6 +94,7 @@ def check_encoder(class_, initial, edit, chance):
         encoder = chance.choice((encoder, encoder, restarted))
 
 
+@pytest.mark.ci
 def test_durable_sets_restore_what_was_written():
     chance = random.Random(0)
 
@@ -113,6 +114,7 @@ def test_durable_sets_restore_what_was_written():
         check_encoder(routines()._DurableSets, {"x": some(), "y": some()}, edit, chance)
 
 
+@pytest.mark.ci
 def test_durable_lists_restore_what_was_written():
     chance = random.Random(0)
 

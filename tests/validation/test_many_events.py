@@ -21,6 +21,7 @@ def validated(spec, *edits):
     return validate(text, one.protocol, one.model)
 
 
+@pytest.mark.slow
 def test_statements_and_queries_grow_linearly(monkeypatch):
     work = Counter()
     execute, check = Interpreter._statement, solver.Query.check
@@ -61,6 +62,8 @@ BUGS = {
 }
 
 
+@pytest.mark.ci
+@pytest.mark.slow(but=["the constructor fails"])
 @pytest.mark.parametrize("edit", BUGS.values(), ids=BUGS)
 def test_a_bug_in_the_dispatch_is_found(edit):
     found = validated(variables(2), edit)

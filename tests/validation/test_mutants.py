@@ -10,6 +10,7 @@ from benchmarks.validation_mutants import OPERATORS, judge, judge_quickly, mutan
 from tests.packages import NAMES, within
 
 
+@pytest.mark.slow
 def test_the_validator_imports_nothing_of_the_emitter():
     names = ", ".join(name for name in NAMES if within(name, "accordant.validation"))
     script = f"import sys, {names}; print(*sys.modules)"
@@ -20,7 +21,7 @@ def test_the_validator_imports_nothing_of_the_emitter():
     assert [name for name in done.stdout.split() if name.startswith("accordant.emit")] == []
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_mutants_that_validate_behave_like_their_originals():
     sample = mutants(["paxos", "pn_counter", "raft_election"], 30, seed=0)
     assert {mutant.operator for mutant in sample} == set(OPERATORS)

@@ -22,6 +22,8 @@ role N:
 VOTE = "self.votes.add(Vote(slot, command))"
 
 
+@pytest.mark.ci
+@pytest.mark.slow(but=["no counter"])
 @pytest.mark.parametrize(
     "wrong",
     [None, "Vote(slot, Noop() if command == Batch(()) else command)", "Vote(-1, command)"],
@@ -47,6 +49,7 @@ service S:
 PUT = "self.rows[k] = r"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("wrong", [False, True])
 def test_a_row_with_many_optional_fields(wrong):
     one = compile_text(OPTIONAL)

@@ -11,6 +11,8 @@ from accordant.validation.validator import validate
 from tests.upgrade.migrating import BOOKS, GRAPH, SHOP, Pair
 from tests.upgrade.versions import ELECTION, MIGRATED, REVERSIBLE, versions
 
+pytestmark = pytest.mark.ci
+
 VOTES = Pair(ELECTION, REVERSIBLE)
 
 
@@ -33,6 +35,7 @@ def mutated(text, function, old, new):
     return text[:start] + text[start:].replace(old, new, 1)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("pair", "parts"),
     [
@@ -47,6 +50,7 @@ def test_the_upgrade_code_is_validated(pair, parts):
     assert (set(found.values()), parts - found.keys()) == ({"validated"}, set())
 
 
+@pytest.mark.regression
 def test_locals_that_share_a_variable_in_a_service_differ(monkeypatch):
     monkeypatch.setattr(Extents, "are_disjoint", lambda *_: True)
     assert failures(BOOKS, BOOKS.module()) == {"Books.upgrade (migration from)": "differs"}
@@ -84,12 +88,14 @@ MUTANTS = {
 }
 
 
+@pytest.mark.regression
 @pytest.mark.parametrize("name", MUTANTS)
 def test_a_mutant_is_not_validated(name):
     edit, expected = MUTANTS[name]
     assert failures(VOTES, mutated(VOTES.module(), *edit)) == expected
 
 
+@pytest.mark.regression
 def test_the_constructor_of_an_old_message_is_read():
     message = "message Tally(counts: map Voter to int)\nmessage Ask"
     pair = Pair(ELECTION.replace("message Ask", message), MIGRATED)
@@ -99,6 +105,7 @@ def test_the_constructor_of_an_old_message_is_read():
     assert "Voter.dispatch (version)" in failures(pair, text)
 
 
+@pytest.mark.regression
 def test_a_function_that_hides_a_builtin_from_a_migration_is_noticed():
     found = failures(SHOP, SHOP.module().replace("sum_", "sum"))
     assert list(found) == ["Orders.upgrade (migration from)"]
@@ -111,7 +118,7 @@ def written(pair, directory):
     return paths
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_build_does_not_write_a_wrong_migration(tmp_path, monkeypatch):
     old, new = written(GRAPH, tmp_path)
     monkeypatch.setattr(Extents, "are_disjoint", lambda *_: True)
@@ -120,6 +127,7 @@ def test_build_does_not_write_a_wrong_migration(tmp_path, monkeypatch):
     assert not (tmp_path / "new.py").exists()
 
 
+@pytest.mark.regression
 def test_validate_reads_the_migration_of_an_existing_module(tmp_path):
     old, _ = written(Pair(ELECTION, MIGRATED), tmp_path)
     text, module = Pair(ELECTION, MIGRATED).module(), tmp_path / "new.py"

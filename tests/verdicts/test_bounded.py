@@ -95,7 +95,8 @@ def test_a_comparison_that_cannot_affect_the_claim_is_not_watched():
     assert watched(text) == []
 
 
-@pytest.mark.ci_cases("filter")
+@pytest.mark.regression(only=["filter"])
+@pytest.mark.slow(but=["filter"])
 @pytest.mark.parametrize(
     "text",
     [
@@ -112,7 +113,7 @@ def test_a_threshold_outside_an_if_is_reached(tmp_path, text):
     assert claim_of(verified(tmp_path, text))["status"] == "refuted"
 
 
-@pytest.mark.ci_cases("possible")
+@pytest.mark.slow(but=["possible"])
 @pytest.mark.parametrize("claim", [None, EMPTY], ids=["eventually", "possible"])
 def test_the_deep_search_goes_beyond_a_threshold_on_a_size(tmp_path, monkeypatch, claim):
     monkeypatch.setattr(exercised, "_with_branches", lambda *_: None)
@@ -123,6 +124,7 @@ def test_the_deep_search_goes_beyond_a_threshold_on_a_size(tmp_path, monkeypatch
     assert "1 Worker, 7 Job" in found["searched"]
 
 
+@pytest.mark.regression
 def test_a_register_without_the_write_back_is_refuted(tmp_path):
     text = (BOUNDED / "unmarked_abd.accord").read_text("utf-8")
     # This limit leaves three nodes to the deep search, as the usual one does.
@@ -139,6 +141,7 @@ def test_the_deep_search_has_two_different_quorums(threshold, voters):
     assert beyond_thresholds(model_of(text)) == {"Node": voters}
 
 
+@pytest.mark.regression
 @pytest.mark.parametrize(
     ("ready", "stored", "jobs"),
     [
@@ -160,7 +163,7 @@ def test_a_count_for_each_job_needs_no_further_jobs():
     assert beyond_thresholds(model_of(text)) == {}
 
 
-@pytest.mark.slow
+@pytest.mark.slow(but=["counted_load", "last_three"])
 @pytest.mark.parametrize("name", ["counted_load", "few_slots", "third_key_dropped", "last_three"])
 def test_a_bug_beyond_an_indirect_threshold_is_found(tmp_path, name):
     text = (BOUNDED / f"{name}.accord").read_text("utf-8")
@@ -190,6 +193,7 @@ def test_a_pass_says_that_it_is_no_proof(tmp_path):
     assert "  not proved, only model checked: settled\n" in built.text
 
 
+@pytest.mark.regression
 def test_an_undecided_assertion_leaves_a_selected_claim_unknown(tmp_path, monkeypatch):
     monkeypatch.setattr(exercised, "_with_branches", lambda *_: None)
     text = without_amounts(batch("open")).replace(
@@ -201,6 +205,7 @@ def test_an_undecided_assertion_leaves_a_selected_claim_unknown(tmp_path, monkey
     assert claim["next"].endswith("--only settled --only 'assert at line 13'")
 
 
+@pytest.mark.regression
 def test_an_assertion_in_another_handler_of_the_node_counts_too(tmp_path, monkeypatch):
     monkeypatch.setattr(exercised, "_with_branches", lambda *_: None)
     text = without_amounts(batch("open")).replace("role Worker", "request Count\nrole Worker")

@@ -5,6 +5,8 @@ import re
 import accordant
 import pytest
 
+pytestmark = pytest.mark.ci
+
 COUNTER = """protocol Counter
 request Inc
 request Read
@@ -66,6 +68,7 @@ def verified(text, tmp_path):
     return accordant.verify(path, jobs=1, cache=False)
 
 
+@pytest.mark.regression
 @pytest.mark.parametrize("limit", [3, 11])
 def test_a_counter_that_wraps_is_refuted(limit, tmp_path):
     result = verified(COUNTER.replace("n := n + 1", f"n := (n + 1) % {limit}"), tmp_path)
@@ -81,7 +84,6 @@ def test_each_operation_of_a_long_history_can_have_its_own_identifier(tmp_path):
     assert len(re.findall(r"c1: Inc\(\w+\)", result.text)) == 11
 
 
-@pytest.mark.ci
 def test_a_pass_states_the_operations_of_each_search(tmp_path):
     result = verified(COUNTER, tmp_path)
     assert result.ok

@@ -5,6 +5,8 @@ import pytest
 from accordant.deadline import OutOfTime
 from accordant.modelcheck.liveness import instances
 
+pytestmark = pytest.mark.ci
+
 SWAP = """protocol Swap
 counter Version
 service S:
@@ -53,6 +55,7 @@ def verified(text, tmp_path, **options):
     return accordant.verify(saved(text, tmp_path), jobs=1, cache=False, **options)
 
 
+@pytest.mark.regression
 def test_a_proof_cannot_exclude_a_call_between_a_read_and_its_swap(tmp_path):
     result = verified(SWAP + PROOF, tmp_path, search=0.5)
     assert not result.ok
@@ -67,6 +70,7 @@ def test_that_proof_holds_if_the_public_operation_leaves_the_version_alone(tmp_p
     assert "assumes a quiet network: timers wait until" in result.text
 
 
+@pytest.mark.regression
 def test_model_checking_finds_the_starved_swap(tmp_path):
     result = verified(SWAP, tmp_path)
     assert result.status == "refuted"
@@ -74,19 +78,21 @@ def test_model_checking_finds_the_starved_swap(tmp_path):
     assert cycle.index("S.read()") < cycle.index("other code calls S.touch") < cycle.index("S.cas(")
 
 
+@pytest.mark.regression
 def test_the_simulator_finds_the_starved_swap(tmp_path):
     result = accordant.simulate(saved(SWAP, tmp_path), seeds=10, steps=20, nodes={"W": 1}, jobs=1)
     assert not result.ok
     assert "other code keeps calling `S.touch`" in result.text
 
 
+@pytest.mark.regression
 @pytest.mark.parametrize("clause", [" when stable", ""])
 def test_no_budget_stops_public_calls(clause, tmp_path):
     text = FLUSH.replace(" when stable", clause)
     assert not verified(text, tmp_path, size={"requests": 2, "W": 1}, search=1).ok
 
 
-@pytest.mark.ci
+@pytest.mark.regression
 @pytest.mark.parametrize(
     ("declared", "operation"),
     [
@@ -109,7 +115,7 @@ def test_the_end_of_an_instance_does_not_stop_public_calls(declared, operation, 
     assert "endless calls of public operations" in result.text
 
 
-@pytest.mark.ci
+@pytest.mark.regression
 def test_a_branch_is_not_called_unreached_if_the_search_for_it_was_stopped(tmp_path, monkeypatch):
     def stopped(*_):
         raise OutOfTime

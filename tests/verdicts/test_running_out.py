@@ -158,12 +158,15 @@ def verified(text, tmp_path, search=2):
     return accordant.verify(path, jobs=1, cache=False, search=search)
 
 
+@pytest.mark.regression
+@pytest.mark.ci(only=["a ticket for each order", "many orders", "three kinds of orders"])
 @pytest.mark.parametrize("name", TRUE)
 def test_a_claim_that_needs_another_value_is_not_refuted(name, tmp_path):
     result = verified(TRUE[name], tmp_path)
     assert result.status != "refuted", result.text
 
 
+@pytest.mark.regression
 @pytest.mark.parametrize("kind", ["possible p:", "eventually p: true leads to"])
 def test_a_goal_that_holds_only_when_all_values_are_used_does_not_pass(kind, tmp_path):
     text = f"""protocol Issued
@@ -187,10 +190,13 @@ def test_a_goal_that_also_holds_for_unused_values_passes(tmp_path):
     assert verified(text + "possible p: forall o: Order: Shop.left[o] <= 0\n", tmp_path).ok
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_a_new_order_lets_the_claim_hold(tmp_path):
     assert verified(ORDERS + TAKES, tmp_path).ok
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("assumed", ["", KNOWN], ids=["plain", "assumed"])
 def test_a_state_that_no_new_order_helps_is_stuck(assumed, tmp_path):
     result = verified(ORDERS + assumed + "possible p: Shop.shipped = {}\n", tmp_path)
@@ -204,6 +210,8 @@ def test_a_new_order_without_an_effect_on_the_claim_leaves_its_counterexample(tm
     assert verified(text, tmp_path).status == "refuted"
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_a_state_that_is_stuck_only_in_a_large_instance_prevents_a_pass(tmp_path):
     result = verified(ROWS, tmp_path, search=20)
     assert not result.ok

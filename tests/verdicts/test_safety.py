@@ -25,6 +25,8 @@ def text_of(name):
     return (HERE / f"{name}.accord").read_text("utf-8")
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 @pytest.mark.parametrize("name", sorted(path.stem for path in HERE.glob("*.accord")))
 def test_the_verdict_of_the_first_line(name, verified):
     text = text_of(name)
@@ -43,6 +45,7 @@ safety few: forall item in N.items: size(item) <= 2
 """
 
 
+@pytest.mark.regression
 @pytest.mark.ci
 @pytest.mark.parametrize(
     ("before", "after"),
@@ -59,6 +62,8 @@ def test_a_proof_is_not_reused_after_an_enum_has_grown(before, after, verified):
     ]
 
 
+@pytest.mark.ci
+@pytest.mark.slow(but=["set int-{7, 100}-sum(N.v) != 107"])
 @pytest.mark.parametrize(
     ("type_", "initial", "claim"),
     [
@@ -94,6 +99,7 @@ safety seen_entries: N.seen implies N.log != []
 """
 
 
+@pytest.mark.regression
 @pytest.mark.ci
 @pytest.mark.parametrize("test", ["log[0] is Entry(_, _)", "(true, log[0]) is (true, _)"])
 def test_code_must_keep_the_subject_of_any_pattern_in_range(test, verified):
@@ -107,6 +113,8 @@ def test_a_role_that_never_crashes_takes_no_idle_step(verified):
     assert verified(text).status == "proved"
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 @pytest.mark.parametrize("name", ["_order", "repr"])
 def test_a_sort_key_is_not_known_by_its_name(name, tmp_path):
     built = accordant.build(HERE / "sort_key.accord", output=tmp_path)

@@ -38,7 +38,7 @@ def count(value: Any) -> int:
     return 1
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @given(VALUES)
 @example([0] * 70_000)
 @example({str(n): n for n in range(70_000)})

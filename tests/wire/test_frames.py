@@ -8,6 +8,7 @@ from hypothesis import strategies as st
 FRAMES = st.lists(st.tuples(st.integers(0, 65535), st.binary(max_size=40)), max_size=8)
 
 
+@pytest.mark.slow
 @given(FRAMES, st.lists(st.integers(0, 400), max_size=10))
 def test_any_cuts_give_the_same_frames(frames: list[tuple[int, bytes]], cuts: list[int]) -> None:
     stream = b"".join(frame(kind, body) for kind, body in frames)

@@ -69,6 +69,7 @@ OPAQUE = st.recursive(
 )
 
 
+@pytest.mark.ci
 @given(OPAQUE)
 def test_opaque_values_survive_with_their_types(value: object) -> None:
     paxos = generated("paxos")
@@ -124,6 +125,7 @@ def test_deep_nesting_is_refused() -> None:
         codec.decode(FIRST_MESSAGE + 2, body)
 
 
+@pytest.mark.slow
 def test_too_many_values_are_refused_before_they_are_made() -> None:
     paxos = generated("paxos")
     codec = MessageCodec(paxos, NODES)
@@ -141,6 +143,7 @@ def test_too_many_values_are_refused_before_they_are_made() -> None:
             codec.decode(kind, body)
 
 
+@pytest.mark.ci
 def test_what_others_would_refuse_for_its_many_values_is_not_sent() -> None:
     paxos = generated("paxos")
     codec, check = MessageCodec(paxos, NODES), checker(paxos, "Propose")
@@ -165,6 +168,7 @@ def test_a_refusal_does_not_quote_all_that_came() -> None:
         assert len(str(caught.value)) < 400
 
 
+@pytest.mark.ci
 @given(st.integers(0, 70), st.binary(max_size=60))
 @settings(max_examples=300)
 def test_random_bodies_are_messages_or_refused(kind: int, body: bytes) -> None:

@@ -13,6 +13,7 @@ def frames(large: Large, limit: int) -> list[tuple[int, bytes]]:
     return list(FrameReader(limit).feed(stream))
 
 
+@pytest.mark.slow
 @given(st.integers(0, 65535), st.lists(st.binary(max_size=40), max_size=5), st.integers(9, 80))
 def test_a_message_comes_out_as_it_went_in(kind: int, parts: list[bytes], limit: int) -> None:
     assembler, body = Assembler(200), b"".join(parts)
@@ -55,6 +56,7 @@ def test_a_sequence_that_is_none_is_refused(problem: str) -> None:
         assembler.add(*bad)
 
 
+@pytest.mark.ci
 @given(
     st.lists(
         st.one_of(

@@ -59,12 +59,12 @@ role Node:
 {body}"""
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_it_is_a_least_candidate_or_there_is_none(tmp_path):
     assert verified(QUEUE, tmp_path).status == "proved"
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_proof_covers_every_element_that_ties(tmp_path):
     result = verified(TIES, tmp_path)
     statuses = [result.claim(name).status for name in ("red", "blue", "found")]
@@ -119,7 +119,7 @@ def test_a_mistake_is_explained(text, message):
     assert message in error_of(text)
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_the_engines_agree_on_random_specs():
     outcomes = [examine(seed, ["code"], first=True) for seed in SEEDS]
     for outcome in outcomes:

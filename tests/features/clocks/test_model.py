@@ -48,7 +48,7 @@ def test_the_model_is_valid(name):
     assert validate(variant(name).model) == []
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_rounding_costs_a_millisecond():
     """101 * 9801 <= 99 * 9999, and the server may round away almost 1 of its 10000 ms."""
 
@@ -90,6 +90,7 @@ def test_what_is_known_of_clocks(claim, fails):
     assert failing(model_of(text)) == {("p", action) for action in fails}
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(("waited", "fails"), [(100, set()), (101, {("assert", "on_timeout_t")})])
 def test_a_timer_never_fires_early(waited, fails):
     text = f"""
@@ -102,6 +103,7 @@ invariant i: forall n: Node, d: int: deadline(n.t) = some d implies d = n.since 
     assert failing(model_of(TIMERS + text)) == fails
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("body", "holds"),
     [
@@ -150,7 +152,7 @@ safety p: forall n: Node: n.open implies deadline(n.t) != none
     assert failing(model_of(text)) == {("p", "crash"), ("p", "skip_timeout_t")}
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_the_handler_of_a_timer_that_is_never_armed_is_dead():
     text = """
     on request Go(_): open := true

@@ -10,6 +10,8 @@ from tests.compiling import model_of
 from tests.deciding import decide_claims
 from tests.features.clocks.variants import FOLDER, variant
 
+pytestmark = pytest.mark.slow
+
 
 def ticks(trace):
     """Return the milliseconds of each tick."""
@@ -33,7 +35,6 @@ def test_a_lease_that_ignores_drift_is_refuted():
     assert milliseconds.is_integer()
 
 
-@pytest.mark.ci
 def test_a_bug_that_needs_a_fraction_of_a_millisecond_is_found():
     """Without drift, equal durations are wrong only because the server rounds its clock down."""
     text = (FOLDER / "lease.accord").read_text("utf-8")
@@ -44,7 +45,6 @@ def test_a_bug_that_needs_a_fraction_of_a_millisecond_is_found():
     assert any(start % model.clocks.units for start in starts(model, trace))
 
 
-@pytest.mark.default_cases("keyed-*")
 @pytest.mark.parametrize(
     ("name", "old", "new", "steps"),
     [

@@ -9,7 +9,7 @@ from accordant_runtime.cluster import Driver
 from tests.compiling import ROOT
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_the_lease_passes_on_when_holder_and_server_are_killed(accordant: Runner) -> None:
     async def body(cluster: Driver) -> None:
         module: Any = cluster.module

@@ -70,6 +70,7 @@ def test_the_grounder_has_the_same_meaning() -> None:
     }
 
 
+@pytest.mark.ci
 def test_a_structure_from_the_solver_has_no_gaps() -> None:
     model = model_of(changed("when index = last.next:", "when index > last:"))
     action = next(a for a in model.actions if a.handler == "on_entry")

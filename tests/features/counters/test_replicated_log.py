@@ -18,6 +18,8 @@ from accordant_runtime.simulation.simulator import simulate
 from tests.compiling import compile_spec, compile_text, model_of
 from tests.deciding import decide_claims
 
+pytestmark = pytest.mark.ci
+
 SPEC = Path(__file__).parent / "replicated_log.accord"
 EVERY_WAY = "tests/lower/lowering/counters.accord"
 TEXT = SPEC.read_text("utf-8")
@@ -40,6 +42,7 @@ def test_it_is_proved() -> None:
     }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("old", "new", "breaks"),
     [
@@ -65,6 +68,7 @@ def test_a_wrong_twin_is_refuted_by_an_execution_of_its_code(
     assert {(v.kind, v.name) for v in monitor.violations} == {("property", breaks)}
 
 
+@pytest.mark.slow
 def test_runs_with_faults_are_those_of_the_model(tmp_path: Path) -> None:
     spec = compile_text(TEXT)
     path = tmp_path / "replicated_log.py"
@@ -73,6 +77,7 @@ def test_runs_with_faults_are_those_of_the_model(tmp_path: Path) -> None:
     assert campaign.first is None
 
 
+@pytest.mark.slow
 def test_every_way_to_count_runs_as_it_was_lowered() -> None:
     spec = compile_spec(EVERY_WAY)
     model, code = spec.model, module_of(spec.protocol)

@@ -62,6 +62,7 @@ def spec(lines):
 
 
 @pytest.mark.ci
+@pytest.mark.slow(but=["a procedure", "an option that is none"])
 @pytest.mark.parametrize("name", LOOPS)
 def test_repeated_keys_add_up(name, tmp_path):
     lines, expected = LOOPS[name]

@@ -1,5 +1,7 @@
 """An `await` as an argument of an output or message."""
 
+import pytest
+
 from tests.features.data.tools import error_of, validation
 
 ASK = """protocol Ask
@@ -13,6 +15,7 @@ role Node:
 """
 
 
+@pytest.mark.ci
 def test_it_can_follow_a_local():
     assert validation(ASK) == "validated"
 

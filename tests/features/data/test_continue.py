@@ -61,6 +61,7 @@ LOOPS = {
 
 
 @pytest.mark.ci
+@pytest.mark.slow(but=["a set", "counters"])
 @pytest.mark.parametrize("name", LOOPS)
 def test_each_element_is_taken_or_skipped_once(name, tmp_path):
     lines, (taken, skipped) = LOOPS[name]
@@ -90,6 +91,7 @@ def test_other_passes_without_an_await_are_refused(lines, message):
     assert message in error_of(spec(lines))
 
 
+@pytest.mark.ci
 def test_nested_continues_have_a_limit():
     body = [
         line for n in range(20) for line in (f"    if x > {n}:", "        if marks[x]: continue")

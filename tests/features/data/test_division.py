@@ -46,12 +46,14 @@ def built(text, tmp_path):
     return module
 
 
+@pytest.mark.slow
 def test_the_prover_and_the_proof_checker_round_as_python_does(tmp_path):
     result = verified(f"{SIGNS}safety rounds_down: {ROUNDING}\n", tmp_path)
     assert result.claim("rounds_down").status == "proved"
     assert result.ok
 
 
+@pytest.mark.slow
 def test_a_counterexample_rounds_as_python_does(tmp_path):
     reached = "N.a = 7 and N.b = -2 and N.quotient = -4 and N.remainder = -1"
     result = verified(f"{SIGNS}safety never: not ({reached})\n", tmp_path)
@@ -67,6 +69,7 @@ def test_the_code_conforms_to_the_model(accordant_simulator, tmp_path):
     accordant_simulator(built(SPLIT, tmp_path), body)
 
 
+@pytest.mark.slow
 def test_the_laws_of_the_manual_are_known(tmp_path):
     claim = """safety laws: forall a, b, q, r: int: output Result(a, b, q, r) implies
     a = q * b + r and (0 <= r and r < b or b < r and r <= 0)
@@ -74,18 +77,21 @@ def test_the_laws_of_the_manual_are_known(tmp_path):
     assert verified(SPLIT + claim, tmp_path).ok
 
 
+@pytest.mark.ci
 def test_a_divisor_that_may_be_zero_is_refuted(tmp_path):
     result = verified(UNGUARDED, tmp_path)
     (claim,) = [one for one in result.claims if "non-zero divisor" in one.name]
     assert claim.status == "refuted"
 
 
+@pytest.mark.ci
 def test_the_simulator_reports_a_division_by_zero(tmp_path):
     result = accordant.simulate(built(UNGUARDED, tmp_path), seeds=20, jobs=1)
     assert not result.ok
     assert "a divisor is 0" in result.text
 
 
+@pytest.mark.slow
 def test_a_condition_that_divides_by_zero_is_false_in_a_formula(tmp_path):
     text = """protocol Undefined
 role N single:
@@ -106,6 +112,7 @@ def test_an_assumption_that_divides_by_zero_is_not_met(accordant_simulator, tmp_
         accordant_simulator(built(text, tmp_path), body, shared={"parts": 0})
 
 
+@pytest.mark.ci
 def test_the_code_is_validated_and_other_rounding_is_not():
     code = code_of(SPLIT)
     assert validation(SPLIT) == "validated"

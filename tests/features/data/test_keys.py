@@ -60,6 +60,7 @@ safety wrong: not output Taken(VALUE)
 """
 
 
+@pytest.mark.regression
 @pytest.mark.ci
 @pytest.mark.parametrize(("key", "value"), [("Id", "Guest"), ("list Id", "[Guest]")])
 def test_the_proof_checker_confirms_a_pick_among_keys_with_cases(key, value, tmp_path):
@@ -72,6 +73,7 @@ def test_the_proof_checker_confirms_a_pick_among_keys_with_cases(key, value, tmp
     assert validation(text) == "validated"
 
 
+@pytest.mark.slow
 def test_the_code_is_validated_and_a_wrong_set_of_keys_is_not():
     text = KEYS["opaque"]
     assert validation(text) == "validated"
@@ -79,6 +81,7 @@ def test_the_code_is_validated_and_a_wrong_set_of_keys_is_not():
     assert validation(text, wrong) != "validated"
 
 
+@pytest.mark.ci
 def test_inner_maps_and_maps_in_messages_have_keys():
     text = """protocol Nested
 opaque Id
@@ -94,6 +97,7 @@ role Node single:
     assert validation(text) == "validated"
 
 
+@pytest.mark.ci
 def test_an_operation_lists_the_rows_of_a_database(tmp_path):
     service = of_text("""protocol Shop
 record Row(price: int, quantity: int)
@@ -117,7 +121,7 @@ role Web:
     assert call(service, url, "due", 0) == 400
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_claim_about_the_keys_is_proved_across_a_migration(tmp_path):
     old = """protocol Rows
 opaque Id

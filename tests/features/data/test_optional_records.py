@@ -179,6 +179,7 @@ def test_the_option_is_known(name):
     compile_text(spec(KNOWN[name]))
 
 
+@pytest.mark.regression
 @pytest.mark.ci
 @pytest.mark.parametrize(
     "name",
@@ -235,6 +236,8 @@ role Node single never crashes:
 """
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("claim", "status"),
     [
@@ -248,7 +251,7 @@ def test_a_name_from_the_premise_keeps_its_value(tmp_path, claim, status):
     assert accordant.verify(spec, jobs=1).claim("e").status == status
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_an_assignment_changes_one_field(tmp_path):
     claims = """
 safety kept: forall i: Id: Node.rows[i] is some implies Node.rows[i].owner = 7

@@ -215,6 +215,7 @@ CHECKED_IN_CI = (
 )
 
 
+@pytest.mark.slow(but=["a local out of a retry"])
 @pytest.mark.parametrize(
     "name",
     [
@@ -229,6 +230,7 @@ def test_so_do_the_model_and_the_code(name, tmp_path):
     assert validation(spec(lines)) == "validated"
 
 
+@pytest.mark.ci
 def test_no_literal_is_tested_again_after_an_await():
     text = spec(["let n = some 1", "await sleep(1)", "output Out(n)"])
     assert "1 is not None" not in code_of(text)
@@ -307,7 +309,7 @@ def test_it_is_refused(name):
     assert message in error_of(spec(lines))
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.parametrize(("bound", "status"), [(2, "proved"), (1, "refuted")])
 def test_an_outline_is_about_the_present_value_of_a_local(bound, status, tmp_path):
     text = f"""protocol Tries
@@ -417,18 +419,22 @@ def test_indexed_searches_are_proved_and_validated(tmp_path):
     assert validation(SEARCHES) == "validated"
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.parametrize("text", [BOOTING, SENDERS.format("")], ids=["fresh", "senders"])
 def test_shared_code_is_proved_and_validated(text, tmp_path):
     assert verified(text, tmp_path).status == "proved"
     assert validation(text) == "validated"
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_the_interpreter_replays_the_copy_for_the_second_role(tmp_path):
     claim = "safety no: forall r: Replica, n: Reader: not sent Stored from r to n\n"
     assert verified(SENDERS.format("") + claim, tmp_path, only=["no"]).status == "refuted"
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_the_interpreter_runs_no_copy_that_an_earlier_handler_hides():
     text = SENDERS.format(" from _: Writer: pass\n    on Store").removeprefix("protocol Senders\n")
     claim = "safety no: forall r: Replica, n: Writer: not sent Stored from r to n\n"

@@ -32,7 +32,7 @@ safety claim: forall a, b: Node: {} <= b.now
 """
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_signs_zero_one_and_equal_factors_are_known(tmp_path):
     claims = """
 safety signs: Shop.takings >= 0
@@ -42,7 +42,7 @@ safety bills: forall a, q, d: int: output Billed(a, q, d) implies
     assert verified(TILL + claims, tmp_path).ok
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_counterexample_has_the_true_product(tmp_path):
     claim = "safety prime: forall a, q: int: output Billed(a, q, 9) implies a = 1 or q = 1\n"
     result = verified(TILL + claim, tmp_path)
@@ -78,6 +78,7 @@ safety fermat: not N.found
     assert "a product of two variables" in " ".join(str(result).split())
 
 
+@pytest.mark.ci
 def test_the_code_is_validated_and_a_wrong_product_is_not():
     code = code_of(TILL)
     assert validation(TILL) == "validated"

@@ -36,6 +36,7 @@ MUTANTS = {
 }
 
 
+@pytest.mark.slow
 def test_the_engines_agree():
     outcomes = [examine(seed, SHARES, data=True) for seed in SEEDS]
     for outcome in outcomes:
@@ -50,6 +51,7 @@ def test_the_engines_agree():
         assert re.search(FEATURES[name], text, re.MULTILINE), name
 
 
+@pytest.mark.slow(but=["a tested content is arbitrary"])
 @pytest.mark.parametrize("name", MUTANTS)
 def test_a_mutant_is_caught(name, monkeypatch):
     mutate(monkeypatch, *MUTANTS[name])

@@ -87,7 +87,7 @@ def is_linearizable(model: Model, history: History, state: Structure) -> bool:
     return isinstance(verdict, Linearizable) and not history.strays
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.parametrize("by", [True, False], ids=["by id", "by node"])
 def test_all_three_judge_random_executions_alike(by: bool) -> None:
     model = chaos(by)

@@ -64,10 +64,12 @@ def is_proved(text):
     return holds_inductively(compile_text(text).model.with_marks)
 
 
+@pytest.mark.slow
 def test_one_step_marks_all_waiting_reads():
     assert is_proved(FETCH)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "edit",
     [
@@ -94,6 +96,7 @@ safety unread: not linearized Found(_)
 """
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     "loop",
     [
@@ -186,7 +189,7 @@ def test_abd_whose_writer_forgets_a_write_is_ordered_by_its_stamps():
     assert derived(ABANDONING).status == "proved"
 
 
-@pytest.mark.slow
+@pytest.mark.ci
 def test_that_order_is_refuted_if_a_read_ignores_newer_answers():
     text = edited(
         ABANDONING.partition("invariant the_writer")[0],

@@ -19,10 +19,13 @@ from accordant_runtime.step import Request
 from tests.compiling import ROOT, compile_text
 from tests.features.linearizability.test_verdicts import LOCAL, READ, SPECS, changed, saved
 
+pytestmark = pytest.mark.ci
+
 UNREPLICATED = LOCAL.replace("Node single", "Node")
 """Each node has a register of its own, so only the order of the operations decides."""
 
 
+@pytest.mark.slow
 def test_the_register_runs_through_crashes(accordant: Runner) -> None:
     async def body(cluster: Driver) -> None:
         module: Any = cluster.module
@@ -47,6 +50,7 @@ def test_the_register_runs_through_crashes(accordant: Runner) -> None:
     accordant(ROOT / "generated/linearizable_register.py", body, nodes={"Backup": 2, "Client": 2})
 
 
+@pytest.mark.slow
 def test_a_fixture_fails_on_a_stale_read(accordant: Runner, tmp_path: Path) -> None:
     async def body(cluster: Driver) -> None:
         module: Any = cluster.module
@@ -104,7 +108,7 @@ def simulated(folder: Path, text: str) -> api.SimulateResult:
     return api.simulate(built.path, seeds=3, jobs=1, safety_only=True)
 
 
-@pytest.mark.default_cases("tickets")
+@pytest.mark.slow(but=["tickets"])
 @pytest.mark.parametrize("name", ["key_value", "counter", "queue", "tickets"])
 def test_simulated_histories_of_other_objects(name: str, tmp_path: Path) -> None:
     result = simulated(tmp_path, (SPECS / f"{name}.accord").read_text("utf-8"))
@@ -113,10 +117,12 @@ def test_simulated_histories_of_other_objects(name: str, tmp_path: Path) -> None
     assert "atomic: the history of each run checked against" in result.text
 
 
+@pytest.mark.slow
 def test_a_missing_mark_is_no_violation_of_a_run(tmp_path: Path) -> None:
     assert simulated(tmp_path, LOCAL.replace(READ, f"        linearize\n{READ}")).ok
 
 
+@pytest.mark.slow
 def test_a_retry_that_is_applied_twice_is(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
     result = simulated(tmp_path, changed("tickets", "if id not in holders:", "if true:"))

@@ -67,7 +67,7 @@ def changed(name: str, old: str, new: str) -> str:
     return text.replace(old, new).partition("\ninvariant")[0]
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_without_marks_it_holds_in_named_instances(tmp_path: Path, proofs: Path) -> None:
     result, entry = verified(saved(tmp_path, LOCAL), proofs)
     assert (result.status, entry["status"]) == ("as expected", "holds")
@@ -80,7 +80,7 @@ def test_without_marks_it_holds_in_named_instances(tmp_path: Path, proofs: Path)
     assert accordant.build(tmp_path / "spec.accord", output=tmp_path, cache=proofs).proved
 
 
-@pytest.mark.slow
+@pytest.mark.ci
 def test_marks_prove_it_with_inferred_invariants(tmp_path: Path, proofs: Path) -> None:
     result, entry = verified(saved(tmp_path, MARKED), proofs)
     assert (result.status, entry["status"]) == ("proved", "proved")
@@ -90,7 +90,7 @@ def test_marks_prove_it_with_inferred_invariants(tmp_path: Path, proofs: Path) -
     assert "linearization points" in result.html()
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_marks_without_their_invariant_do_not_pass(tmp_path: Path, proofs: Path) -> None:
     result, entry = verified(saved(tmp_path, MARKED), proofs, infer=False, search=20)
     assert (result.status, entry["status"]) == ("not inductive", "holds")
@@ -98,7 +98,7 @@ def test_marks_without_their_invariant_do_not_pass(tmp_path: Path, proofs: Path)
     assert "<failure" in result.junit()
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_missing_mark_falls_back_on_model_checking(tmp_path: Path, proofs: Path) -> None:
     spec = saved(tmp_path, LOCAL.replace(READ, f"        linearize\n{READ}"))
     result, entry = verified(spec, proofs)
@@ -124,6 +124,8 @@ linearizable echoes: Echo
 """
 
 
+@pytest.mark.regression(only=["count < 14-refuted"])
+@pytest.mark.slow(only=["count >= 0-proved"])
 @pytest.mark.ci
 @pytest.mark.parametrize(
     ("condition", "marks"), [("count < 14", "refuted"), ("count >= 0", "proved")]
@@ -139,7 +141,8 @@ def test_a_misplaced_mark_leaves_the_marks_of_another_object_their_verdict(
     assert found == ["refuted", marks]
 
 
-@pytest.mark.default_cases("unmarked")
+@pytest.mark.ci
+@pytest.mark.slow(only=["marked"])
 @pytest.mark.parametrize("text", [LOCAL, MARKED], ids=["unmarked", "marked"])
 def test_a_write_that_a_crash_loses_refutes_it(text: str, tmp_path: Path, proofs: Path) -> None:
     spec = saved(tmp_path, text.replace("durable value", "value"))
@@ -171,6 +174,7 @@ def test_a_scenario_can_lead_to_the_violation(tmp_path: Path, proofs: Path) -> N
     assert len(entry["history"]) == 4
 
 
+@pytest.mark.slow
 def test_a_protocol_that_never_answers_does_not_pass(tmp_path: Path, proofs: Path) -> None:
     silent = LOCAL.partition("    durable")[0] + "    on request Write(_): pass\n"
     silent += "    ready: bool\n    on request Read:\n        if ready: output Written\n"
@@ -179,6 +183,7 @@ def test_a_protocol_that_never_answers_does_not_pass(tmp_path: Path, proofs: Pat
     assert "no operation is answered" in entry["reason"]
 
 
+@pytest.mark.regression
 @pytest.mark.ci
 def test_an_answer_in_an_incomplete_instance_does_not_count() -> None:
     text = f"""{LOCAL.partition("role Node")[0]}
@@ -232,6 +237,7 @@ def test_some_instance_has_each_fault(old: str, new: str, servers: list[int]) ->
     assert sorted({scope.size("Server") for scope, _ in planned}) == servers
 
 
+@pytest.mark.regression
 @pytest.mark.ci
 def test_trusting_one_byzantine_node_is_refuted(tmp_path: Path, proofs: Path) -> None:
     _, entry = verified(saved(tmp_path, TRUSTING), proofs)
@@ -239,6 +245,7 @@ def test_trusting_one_byzantine_node_is_refuted(tmp_path: Path, proofs: Path) ->
     assert len(entry["execution"]["elements"]["Server"]) == 4
 
 
+@pytest.mark.regression
 @pytest.mark.ci
 @pytest.mark.parametrize(
     ("text", "said"),
@@ -255,6 +262,7 @@ def test_a_module_says_what_is_proved(text: str, said: str, tmp_path: Path, proo
     assert f"PROVED: Final = {text != LOCAL}" in built.source
 
 
+@pytest.mark.ci
 def test_a_module_lists_the_assumption_about_identifiers() -> None:
     one = compile_file(SPECS / "key_value.accord")
     (claim,) = one.protocol.linearizables
@@ -262,7 +270,7 @@ def test_a_module_lists_the_assumption_about_identifiers() -> None:
     assert f"key_value.accord:{claim.span.line}: clients do not use one" in module
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_violation_with_optional_fields_is_replayed(tmp_path: Path, proofs: Path) -> None:
     """Each option is a case for the evaluator, which must not compile every combination."""
     text = """protocol Swapping
@@ -285,7 +293,7 @@ role Node single:
     assert (entry["status"], len(entry["history"])) == ("refuted", 3)
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_explore_limits_the_operations(tmp_path: Path) -> None:
     spec = saved(tmp_path, LOCAL.replace("durable value", "value"))
     one = accordant.explore(spec, size={"Value": 1, "operations": 1})
@@ -298,8 +306,7 @@ def test_explore_limits_the_operations(tmp_path: Path) -> None:
         accordant.explore(spec, size={"operations": 6})
 
 
-@pytest.mark.slow_cases("*")
-@pytest.mark.default_cases("queue")
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["key_value", "queue"])
 def test_other_objects_are_proved(name: str, proofs: Path) -> None:
     result, entry = verified(SPECS / f"{name}.accord", proofs, infer=False)
@@ -314,7 +321,7 @@ def test_it_holds_without_hints(name: str, proofs: Path) -> None:
     assert (result.status, entry["status"]) == ("as expected", "holds")
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_abd_needs_its_write_back(proofs: Path) -> None:
     result, entry = verified(SPECS / "abd_without_write_back.accord", proofs)
     assert result.status == "refuted"
@@ -323,6 +330,7 @@ def test_abd_needs_its_write_back(proofs: Path) -> None:
 
 
 @pytest.mark.ci
+@pytest.mark.slow(but=["retry applied twice"])
 @pytest.mark.parametrize(
     ("name", "old", "new", "said"),
     [

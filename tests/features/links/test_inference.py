@@ -15,6 +15,8 @@ from tests.compiling import model_of
 from tests.end_to_end.states import any_state, small_starts
 from tests.inference.test_round_trip import round_trip
 
+pytestmark = pytest.mark.ci
+
 SPECS = Path(__file__).parent / "specs"
 
 CHANNELS = """\
@@ -56,6 +58,7 @@ def test_atoms_keep_their_meaning_when_quantifiers_are_moved() -> None:
         assert evaluate(same, state, {}), word.term
 
 
+@pytest.mark.slow
 def test_a_cleanup_after_a_timeout_removes_a_file_that_is_then_committed() -> None:
     result = accordant.explore(SPECS / "table_broken.accord")
     assert result.violated == "table_is_readable"

@@ -138,7 +138,7 @@ def test_reliable_links_alone_add_no_state() -> None:
     assert [(link.order, link.reliable) for link in reliable.links] == [("any", True)] * 2
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_runs_with_every_kind_of_field_and_send_conform(tmp_path: Path) -> None:
     built = accordant.build(SPECS / "shapes.accord", output=tmp_path, unproved=True)
     assert accordant.simulate(built.path, seeds=5, jobs=1).violation is None
@@ -161,6 +161,7 @@ safety claim: forall a, b: Node: {claim}
 
 
 @pytest.mark.ci
+@pytest.mark.slow(but=["*-proved", "claim2-refuted"])
 @pytest.mark.parametrize(
     ("claim", "status"),
     [
@@ -204,6 +205,7 @@ invariant read_is_sent_by_go: pending Read implies Sender.gone
 """
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("network", "status"), [("fifo", "proved"), ("at most once", "refuted")])
 def test_a_guard_is_evaluated_only_for_the_first_message(
     network: str, status: str, tmp_path: Path
@@ -219,6 +221,7 @@ invariant conserved: sum(i for pending Pay(i, _, _, _)) + sum(b.balance for b: B
 """
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("forwarded", "status"),
     [("amount", "proved"), pytest.param("amount + 1", "refuted", marks=pytest.mark.slow)],
@@ -251,6 +254,7 @@ invariant counted: Node.arrived + size(pending Batch(_)) <= (1 if Node.gone else
 """
 
 
+@pytest.mark.regression
 @pytest.mark.ci
 @pytest.mark.parametrize(("bound", "status"), [(1, "refuted"), (2, "proved")])
 def test_a_computed_set_is_one_copy(bound: int, status: str, tmp_path: Path) -> None:
@@ -259,6 +263,7 @@ def test_a_computed_set_is_one_copy(bound: int, status: str, tmp_path: Path) -> 
     assert accordant.verify(tmp_path / "spec.accord", jobs=1).status == status
 
 
+@pytest.mark.ci
 def test_an_execution_with_a_stored_set_in_a_message_is_found(tmp_path: Path) -> None:
     text = SETS.format(bound=2).partition("invariant")[0].replace("at most once", "fifo")
     text = text.replace(" when not gone", "").replace("items + item", "items")

@@ -2,12 +2,14 @@
 
 from typing import Any
 
+import pytest
 from accordant.pytest_plugin.fixtures import Runner
 from accordant_runtime.cluster import Driver
 
 from tests.host.modules import GENERATED
 
 
+@pytest.mark.slow
 def test_termination_waits_for_work_in_flight(accordant: Runner) -> None:
     async def body(cluster: Driver) -> None:
         module: Any = cluster.module

@@ -24,6 +24,8 @@ def holds(body: str, claim: str) -> bool:
     return all(verdicts)
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("claim", "expected"),
     [

@@ -31,6 +31,7 @@ eventually arrives: Sender.gone leads to {receiver}.got
 RECEIVER = "role Receiver single never crashes:\n    got: bool\n    on Beat: got := true"
 
 
+@pytest.mark.regression
 @pytest.mark.parametrize(
     ("send", "own", "other", "receiver"),
     [

@@ -25,7 +25,7 @@ from accordant_runtime.large_values import LARGE
 from accordant_runtime.storage.directory import StorageError
 from accordant_runtime.storage.store import NOTES, SqliteStore
 
-pytestmark = pytest.mark.filterwarnings("ignore:.*fork.*:DeprecationWarning")
+pytestmark = [pytest.mark.ci, pytest.mark.filterwarnings("ignore:.*fork.*:DeprecationWarning")]
 
 CONFIG: Final = ClusterConfig("Ledger", {"n1": NodeConfig("n1", "Node", Address("127.0.0.1", 0))})
 BIG: Final = b"x" * LARGE
@@ -80,7 +80,7 @@ def attempt(ledger: Any, data: Path, prepare: Callable[[], object]) -> tuple[int
     return code, left
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_sigkill_after_every_call_to_the_database_or_the_system(
     ledger: Any, tmp_path: Path
 ) -> None:
@@ -110,7 +110,7 @@ def test_sigkill_after_every_call_to_the_database_or_the_system(
     assert seen.keys() == {(-signal.SIGKILL, "old"), (-signal.SIGKILL, "new"), (0, "new")}
 
 
-@pytest.mark.ci
+@pytest.mark.slow(but=["killed"])
 @pytest.mark.parametrize("killed", [True, False], ids=["killed", "refused"])
 def test_a_write_fails_anywhere_in_the_transaction(
     ledger: Any, tmp_path: Path, killed: bool
@@ -130,7 +130,7 @@ def test_a_write_fails_anywhere_in_the_transaction(
     assert (REFUSED, "new") not in seen
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_file_system_that_is_full(ledger: Any, tmp_path: Path) -> None:
     """The rows that change are more than the room that a store keeps in its log."""
     private = ["unshare", "--map-root-user", "--mount"]

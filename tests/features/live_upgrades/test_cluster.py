@@ -18,6 +18,8 @@ from accordant_runtime.host.application import RequestError
 
 from tests.features.live_upgrades.versions import LEDGER_2, ORDERS, build, edited
 
+pytestmark = pytest.mark.ci
+
 
 def events(cluster: Cluster, node: str) -> list[str]:
     lines = cluster.process(node).log.read_text().splitlines()
@@ -33,7 +35,7 @@ class Interrupted(Exception):
     pass
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_rolling_upgrade_is_resumed_and_rolled_back(ledger: Any, tmp_path: Path) -> None:
     old, new = ledger.old, ledger.new
 
@@ -134,7 +136,6 @@ CHECKED = edited(
 """Of its new claims, one fails on s1 alone, one holds, and one fails only across nodes."""
 
 
-@pytest.mark.ci
 def test_the_override_checks_the_stored_state(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -187,7 +188,7 @@ def test_the_override_checks_the_stored_state(
     )
 
 
-@pytest.mark.ci_cases("new")
+@pytest.mark.slow
 @pytest.mark.parametrize("version", ["new", "stop"])
 def test_torture_upgrades_during_the_run(
     ledger: Any, version: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]
@@ -199,7 +200,7 @@ def test_torture_upgrades_during_the_run(
     assert (result["trace"], result["faults"]["upgrade"], code) == ("conforms", 1, 0)
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_cluster_whose_members_have_changed(tmp_path: Path) -> None:
     old = build(tmp_path, "old", ORDERS)
     text = edited(ORDERS, ("100 to 200", "100 to 200\n    durable extra: bool"))

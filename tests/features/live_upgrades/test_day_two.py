@@ -42,7 +42,7 @@ EDITS: Final = {
 ACCORDANT: Final = (sys.executable, "-m", "accordant")
 
 
-@pytest.mark.ci_cases("variable")
+@pytest.mark.slow
 @pytest.mark.parametrize("edits", ["variable", "volatile,handler,field", "rename_local,reorder"])
 def test_an_edit_is_deployed_and_rolled_back(edits: str, tmp_path: Path) -> None:
     def run(*words: str) -> str:

@@ -22,6 +22,8 @@ from tests.features.live_upgrades.versions import LEDGER, LEDGER_2, build, edite
 from tests.host.applications import Recorder, eventually
 from tests.host.linked import Nodes
 
+pytestmark = pytest.mark.ci
+
 
 class Mixed(Nodes):
     """Two hosts, each of any version."""
@@ -186,6 +188,7 @@ async def test_a_dropped_field_still_reaches_an_old_receiver(nodes: Mixed, ledge
     await nodes.log_is("n1", 3)
 
 
+@pytest.mark.slow(but=["n2-n1"])
 @pytest.mark.parametrize(("newer", "older"), [("n1", "n2"), ("n2", "n1")])
 @mixed
 async def test_older_peers_are_refused_without_a_rolling_proof(
@@ -213,6 +216,7 @@ async def test_an_unproved_upgrade_needs_the_override(nodes: Mixed, ledger: Any)
     assert nodes.logged("the data has been converted without a proof")
 
 
+@pytest.mark.slow
 @mixed
 async def test_an_unknown_version_is_refused_with_advice(nodes: Mixed, ledger: Any) -> None:
     await nodes.run_as(ledger.old, "n1")
@@ -274,6 +278,7 @@ async def test_an_unproved_rollback_needs_the_override(nodes: Mixed, ledger: Any
     assert nodes["n1"].code.values == {1: "one"}
 
 
+@pytest.mark.regression
 @mixed
 async def test_a_third_version_minds_the_first(nodes: Mixed, ledger: Any) -> None:
     text = edited(LEDGER_2, ("marks += 1", "marks += 2"))
@@ -293,6 +298,7 @@ async def test_a_third_version_minds_the_first(nodes: Mixed, ledger: Any) -> Non
     await nodes.run_as(covering, "n1")
 
 
+@pytest.mark.regression
 @mixed
 async def test_a_revert_waits_for_messages_of_the_first_version(nodes: Mixed, ledger: Any) -> None:
     first = edited(LEDGER, ("message Item", "message Gone\nmessage Item"))
@@ -341,6 +347,7 @@ def test_a_version_with_another_role_runs_only_a_new_cluster(tmp_path: Path, led
         migrate(ledger.old, "n2", before.config, tmp_path / "n2", logger=None)
 
 
+@pytest.mark.slow
 @mixed
 async def test_an_upgrade_from_the_same_hash_converts_nothing(nodes: Mixed, ledger: Any) -> None:
     slower = build(ledger.directory, "slower", edited(LEDGER, ("60000", "70000")), "old")
@@ -352,6 +359,7 @@ async def test_an_upgrade_from_the_same_hash_converts_nothing(nodes: Mixed, ledg
     assert not nodes.logged("refused")
 
 
+@pytest.mark.slow
 @mixed
 async def test_the_specs_migration_runs_in_both_directions(nodes: Mixed, ledger: Any) -> None:
     handlers = """

@@ -172,6 +172,7 @@ def proof_of(result):
 
 
 @pytest.mark.ci
+@pytest.mark.slow(but=["polls"])
 @pytest.mark.parametrize("name", PROVED)
 def test_a_proof_is_completed_and_confirmed(name, tmp_path):
     certificate = tmp_path / "proof.json"
@@ -182,6 +183,7 @@ def test_a_proof_is_completed_and_confirmed(name, tmp_path):
 
 
 @pytest.mark.ci
+@pytest.mark.slow(but=["polls"])
 @pytest.mark.parametrize("name", FALSE)
 def test_additions_do_not_prove_a_false_claim(name, tmp_path):
     status, failure = proof_of(verified(tmp_path, FALSE[name], search=1))
@@ -190,14 +192,14 @@ def test_additions_do_not_prove_a_false_claim(name, tmp_path):
     assert "answered" not in failure
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_failed_added_step_has_advice_for_both_causes(tmp_path):
     _, failure = proof_of(verified(tmp_path, FALSE["takes_nothing"], search=1))
     assert "the spec has a bug" in failure
     assert "on the state before the call" in failure
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_failing_state_satisfies_the_derived_lemmas(tmp_path):
     text = edited(SWEEP, " when stable", "")
     (claim,) = verified(tmp_path, text, search=1).data["eventualities"]
@@ -228,6 +230,7 @@ def test_a_certificate_cannot_assume_its_additions(tmp_path):
         assert code != 0, added
 
 
+@pytest.mark.ci
 def test_additions_change_only_the_proof():
     model = model_of(SWEEP)
     (claim,) = model.eventualities

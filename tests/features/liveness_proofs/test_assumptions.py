@@ -285,7 +285,8 @@ ALL_TRUE = TRUE | {
 }
 
 
-@pytest.mark.slow
+@pytest.mark.ci
+@pytest.mark.slow(but=["stable at most once", "stable deadline"])
 @pytest.mark.parametrize("name", ALL_TRUE)
 def test_it_is_proved_and_confirmed(tmp_path, name):
     (spec := tmp_path / "spec.accord").write_text(ALL_TRUE[name])
@@ -413,6 +414,8 @@ FALSE = {
 """Each with the first step that fails; 0 is the conclusion. The last one is a gap in a proof."""
 
 
+@pytest.mark.regression(only=["an assume that no answer satisfies"])
+@pytest.mark.slow(but=["a request that is refused", "an assume that no answer satisfies"])
 @pytest.mark.ci
 @pytest.mark.parametrize("name", FALSE)
 def test_the_same_proof_fails_at_the_right_step(name):
@@ -421,7 +424,7 @@ def test_the_same_proof_fails_at_the_right_step(name):
     assert failures(model, model.eventualities[-1], number)
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_only_a_strict_order_has_a_maximal_node():
     for relation, fails in (("<", False), ("!=", True)):
         step = f"choose m: Node where forall o: Node: not (m.at {relation} o.at and o != n)"
@@ -505,13 +508,15 @@ def test_an_answer_is_not_owed_if_a_condition_follows_its_question(handler):
         compile_source(Source("spec.accord", asking_in_vain(handler)))
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 def test_an_answer_is_owed_if_the_conditions_precede_its_question():
     handler = ":\n        pick m in open\n        if ask ready(tries): done := true"
     model = compile_source(Source("spec.accord", asking_in_vain(handler))).model
     assert not any(failures(model, model.eventualities[0], number) for number in range(5))
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_claim_counts_only_with_those_that_it_uses(tmp_path):
     spec, file = tmp_path / "spec.accord", tmp_path / "proof.json"
     spec.write_text(edited(TWICE, "passes:", "passes on demand:", "both:", "both on demand:"))

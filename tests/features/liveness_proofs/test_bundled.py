@@ -231,6 +231,7 @@ def stalls(one, name, sizes):
     return False
 
 
+@pytest.mark.slow(but=["timed_lease grants 0"])
 @pytest.mark.parametrize(
     ("spec", "name", "old", "new", "step"),
     [

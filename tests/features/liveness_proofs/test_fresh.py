@@ -101,6 +101,8 @@ PROVED = {
 }
 
 
+@pytest.mark.ci
+@pytest.mark.slow(but=["a branch", "a fair request", "a message on a stable network"])
 @pytest.mark.parametrize("case", PROVED)
 def test_a_fresh_value_holds_no_event_up(case):
     assert is_proved(PROVED[case])
@@ -154,7 +156,7 @@ def test_the_order_of_timers_allows_for_drift_even_if_no_handler_reads_a_clock()
         model_of(edited(close, "message", "clocks drift 5 percent\nmessage"))
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_the_proof_checker_agrees(tmp_path):
     spec = tmp_path / "spec.accord"
     spec.write_text(STABLE)

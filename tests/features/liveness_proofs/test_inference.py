@@ -13,7 +13,7 @@ def bare(folder, text):
     return path
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_claim_about_messages_gets_no_proof(tmp_path):
     spec = bare(tmp_path, HANDSHAKE)
     before = spec.read_text()

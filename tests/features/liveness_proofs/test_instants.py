@@ -76,7 +76,7 @@ def written(folder, text):
     return path
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "text",
     [PROMPT, WALK, ASK, edited(NEEDS_THE_SERVER, " without recover", "")],
@@ -106,6 +106,7 @@ WRONG = {
 
 
 @pytest.mark.ci
+@pytest.mark.slow(but=["a moving end"])
 @pytest.mark.parametrize("case", WRONG)
 def test_a_step_fails(case):
     text, number = WRONG[case]
@@ -113,14 +114,14 @@ def test_a_step_fails(case):
     assert failures(model, model.eventualities[0], number)
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_node_stays_down_in_simulation_and_in_the_deep_search(tmp_path):
     spec = written(tmp_path, NEEDS_THE_SERVER.partition("    proof:")[0])
     assert accordant.verify(spec, jobs=1).claim("ends").status == "refuted"
     assert "has stopped" in accordant.simulate(spec, seeds=40, steps=10, jobs=1).text
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_timer_named_recover_lets_no_node_stay_down(tmp_path):
     timer = "    timer recover\n    on timeout recover: pass\n    timer retry\n"
     text = edited(NEEDS_THE_SERVER, "    timer retry\n", timer)
@@ -133,6 +134,7 @@ def test_a_timer_named_recover_lets_no_node_stay_down(tmp_path):
 RESTARTS = edited(NEEDS_THE_SERVER, "    on recover: pass\n", "")
 
 
+@pytest.mark.regression
 @pytest.mark.ci
 def test_proof_and_simulation_agree_that_a_role_without_recovery_restarts(tmp_path):
     spec = written(tmp_path, RESTARTS + "role Other single:\n    on recover: pass\n")

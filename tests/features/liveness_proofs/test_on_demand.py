@@ -8,6 +8,8 @@ from accordant.pipeline.proof import liveness_proof
 
 from .test_rule import FALSE, HANDSHAKE
 
+pytestmark = pytest.mark.ci
+
 SAFETY = "safety asked: forall c: Client: c.joined implies sent Welcome to c\n"
 
 
@@ -18,6 +20,7 @@ def written(folder, text, words="on demand"):
     return path
 
 
+@pytest.mark.slow
 def test_a_false_claim_is_left_out_with_a_note_until_it_is_named(tmp_path):
     spec = written(tmp_path, FALSE["sent once"])
     whole = accordant.verify(spec, jobs=1)
@@ -27,12 +30,14 @@ def test_a_false_claim_is_left_out_with_a_note_until_it_is_named(tmp_path):
     assert accordant.verify(spec, only="joins", jobs=1).exit_code == 1
 
 
+@pytest.mark.slow
 def test_its_proof_is_checked(tmp_path):
     spec = written(tmp_path, HANDSHAKE, "on  demand when stable")
     result = accordant.verify(spec, only="joins", check=True, jobs=1)
     assert (result.status, result.claim("joins").status) == ("proved", "proved")
 
 
+@pytest.mark.regression
 def test_a_slow_proof_leaves_time_to_show_that_it_is_not_vacuous(tmp_path, monkeypatch):
     clock, reduced, occurs, left = (
         time.monotonic,
@@ -61,7 +66,7 @@ def test_a_certificate_does_not_cover_it(tmp_path):
     assert accordant.check_proof(file, spec=spec, jobs=1).data["uncovered"] == ["eventually joins"]
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_the_simulator_checks_it_when_asked_and_replays_the_stall(tmp_path):
     accordant.build(written(tmp_path, FALSE["sent once"]), output=tmp_path, unproved=True)
     module, saved = tmp_path / "spec.py", tmp_path / "stuck.json"
@@ -72,7 +77,7 @@ def test_the_simulator_checks_it_when_asked_and_replays_the_stall(tmp_path):
         accordant.simulate(module, on_demand=True, safety_only=True)
 
 
-@pytest.mark.ci
+@pytest.mark.regression
 def test_a_module_with_other_delays_than_its_spec_does_not_pass(tmp_path):
     spec = written(tmp_path, HANDSHAKE)
     accordant.build(spec, output=tmp_path, unproved=True)

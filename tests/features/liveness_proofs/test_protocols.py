@@ -6,6 +6,8 @@ from pathlib import Path
 import accordant
 import pytest
 
+pytestmark = pytest.mark.ci
+
 HERE = Path(__file__).parent
 SPECS = HERE.parents[2] / "specs"
 COMMIT = (SPECS / "two_phase_commit.accord").read_text()
@@ -41,7 +43,7 @@ def test_it_is_proved_and_checked(tmp_path, text, name):
     assert (result.status, result.claim(name).status) == ("proved", "proved")
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_certificate_covers_the_proof(tmp_path):
     spec, file = written(tmp_path, COMMIT), tmp_path / "proof.json"
     result = accordant.verify(spec, certificate=file, jobs=1)
@@ -70,7 +72,7 @@ def test_a_certificate_covers_the_proof(tmp_path):
         accordant.check_proof(file, spec=spec)
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_certificate_of_version_1_gets_new_hints_where_its_own_do_not_fit(tmp_path):
     spec, file = written(tmp_path, TICKETS), tmp_path / "proof.json"
     accordant.verify(spec, certificate=file, jobs=1)
@@ -84,7 +86,7 @@ def test_a_certificate_of_version_1_gets_new_hints_where_its_own_do_not_fit(tmp_
         assert accordant.check_proof(file, spec=spec, jobs=1).status == status
 
 
-@pytest.mark.ci
+@pytest.mark.regression
 def test_a_failed_proof_leaves_the_finite_verdict_and_shows_a_state(tmp_path):
     text = COMMIT.replace("        never pending DoCommit(t) to p or pending DoAbort(t) to p\n", "")
     result = accordant.verify(written(tmp_path, text), size="Participant=1", jobs=1)
@@ -130,7 +132,7 @@ MUTANTS = {
 }
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.parametrize("mutant", MUTANTS)
 def test_a_mutant_that_stalls_is_not_proved(tmp_path, mutant):
     text, name, old, new = MUTANTS[mutant]

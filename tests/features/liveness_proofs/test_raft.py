@@ -14,7 +14,7 @@ from accordant.prove.solve import solve
 from accordant.verdict import Proved
 from msgspec.structs import replace
 
-pytestmark = pytest.mark.ci
+pytestmark = pytest.mark.slow
 
 RAFT = Path(__file__).parents[3] / "specs" / "raft.accord"
 

@@ -129,6 +129,8 @@ TRUE = {
 }
 
 
+@pytest.mark.ci
+@pytest.mark.slow(but=["a set is chosen"])
 @pytest.mark.parametrize("name", TRUE)
 def test_a_right_proof_is_accepted(tmp_path, name):
     found = claim(tmp_path, TRUE[name])
@@ -185,6 +187,7 @@ FALSE = {
 
 
 @pytest.mark.ci
+@pytest.mark.slow(but=["crash that loses only timers", "premise does not last", "sent once"])
 @pytest.mark.parametrize("name", FALSE)
 def test_a_false_claim_is_not_proved(tmp_path, name):
     found = claim(tmp_path, FALSE[name])
@@ -192,6 +195,7 @@ def test_a_false_claim_is_not_proved(tmp_path, name):
     assert found["proof"]["counterexample"]
 
 
+@pytest.mark.slow
 def test_the_awaited_event_must_stay_the_same(tmp_path):
     """The timer of the present step is always armed, but it is a different one each time."""
     text = """protocol Moving
@@ -215,14 +219,14 @@ eventually ends:
     assert "Node.on_request_move" in claim(tmp_path, text)["proof"]["failure"]
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_claim_that_cannot_fail_is_not_proved(tmp_path):
     found = claim(tmp_path, edited(HANDSHAKE, "true leads", "c.joined leads"))
     assert found["status"] == "unknown"
     assert "no execution" in found["proof"]["failure"]
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_selecting_a_proof_infers_the_invariants_that_the_spec_needs(tmp_path):
     safety = "safety asked: forall c: Client: c.joined implies sent Hello from c\n"
     (path := tmp_path / "spec.accord").write_text(HANDSHAKE + safety)
@@ -230,6 +234,7 @@ def test_selecting_a_proof_infers_the_invariants_that_the_spec_needs(tmp_path):
     assert (result.status, result.claim("joins").status) == ("proved", "proved")
 
 
+@pytest.mark.ci
 def test_a_proof_uses_no_unproved_invariant(tmp_path):
     text = FALSE["sent once"] + "invariant wrong: forall c: Client: c.joined\n"
     found = claim(tmp_path, text)

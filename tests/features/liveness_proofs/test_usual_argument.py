@@ -94,7 +94,7 @@ def test_a_queue_with_many_statuses_is_proved(name, tmp_path, without_model_chec
     assert statuses(verified(tmp_path, QUEUES[name])) == {"proved"}
 
 
-@pytest.mark.ci_cases("leased_rows", "visibility")
+@pytest.mark.slow
 @pytest.mark.parametrize("name", sorted(QUEUES.keys() - LONG))
 def test_a_right_queue_is_proved_and_rechecked(name, tmp_path, without_model_checking):
     result = verified(tmp_path, QUEUES[name], check=True)
@@ -102,7 +102,7 @@ def test_a_right_queue_is_proved_and_rechecked(name, tmp_path, without_model_che
     assert result.exit_code == 0
 
 
-@pytest.mark.ci_cases("the last lease ends")
+@pytest.mark.slow
 @pytest.mark.parametrize("name", STUCK)
 def test_a_stuck_queue_gets_an_outline_that_compiles(name, tmp_path, without_model_checking):
     result = verified(tmp_path, STUCK[name])
@@ -157,6 +157,7 @@ def test_the_advised_outline_finishes_the_proof(tmp_path, without_model_checking
     assert statuses(verified(tmp_path, "\n".join([*lines, ""]))) == {"proved"}
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(("key", "is_time"), [("priority", False), ("now + 5", True)])
 def test_only_a_key_that_comes_from_the_clock_is_taken_for_a_time(key, is_time):
     text = edited(ROWS, "due: int)", "due: int, rank: int)")
@@ -202,7 +203,8 @@ def checker_answers(monkeypatch, status):
     monkeypatch.setattr(_Checker, "_verdict", verdict)
 
 
-@pytest.mark.ci_cases("recheck")
+@pytest.mark.ci
+@pytest.mark.slow(only=["build"])
 @pytest.mark.parametrize("command", ["recheck", "build"])
 def test_an_unconfirmed_found_proof_leaves_the_claim_to_model_checking(
     command, tmp_path, monkeypatch, without_model_checking
@@ -243,7 +245,8 @@ def raising(name):
     return edited(text, "    jobs: map", "    share: int\n    jobs: map")
 
 
-@pytest.mark.ci_cases("divisor")
+@pytest.mark.ci
+@pytest.mark.slow(but=["divisor"])
 @pytest.mark.parametrize("name", RAISING)
 def test_one_claim_is_not_proved_if_an_operation_raises(name, tmp_path, without_model_checking):
     assert statuses(verified(tmp_path, raising(name), only=["ends"])) == {"unknown"}
@@ -256,7 +259,7 @@ def test_a_certificate_with_found_steps_may_not_omit_an_assertion():
         of_liveness(model, "ends", omitted, ["ends"], found=[FoundStep("always", to_json(TRUE))])
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_written_proof_may_count_rows_and_omit_the_facts_about_every(tmp_path):
     certificate = tmp_path / "proof.json"
     assert statuses(verified(tmp_path, ROWS + WRITTEN, certificate=certificate)) == {"proved"}

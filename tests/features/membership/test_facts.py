@@ -34,6 +34,7 @@ def holds(model: Model, nodes: int) -> bool:
     return bool(evaluate(formula, structure, {}))
 
 
+@pytest.mark.slow(only=["formula3", "formula5"])
 @pytest.mark.parametrize(
     "formula",
     [
@@ -59,6 +60,10 @@ def test_a_true_fact_is_proved(formula: str) -> None:
     assert all(holds(model, nodes) for nodes in (1, 2, 3))
 
 
+@pytest.mark.ci
+@pytest.mark.slow(
+    but=["*-1", "*Majority of t*", "forall s: set Node, q: Majority of s: size(q) = size(s)-3"]
+)
 @pytest.mark.parametrize(
     ("formula", "nodes"),
     [
@@ -105,6 +110,7 @@ def test_a_fact_about_neighbours_needs_neither_integers_nor_a_sort_of_sets() -> 
     assert not model.sorts_of(SetSort)
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(("assumed", "status"), [("founders != {}", "proved"), ("true", "refuted")])
 def test_a_fact_about_all_sets_applies_to_a_shared_constant(assumed, status) -> None:
     model = model_of(f"""protocol Founded

@@ -98,7 +98,7 @@ def test_a_large_structure_lists_no_quorum() -> None:
         assert "listed" not in vars(structure.carriers[Sort("Majority of a set")])
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_run_of_nine_nodes_conforms_without_listing_quorums(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
@@ -110,6 +110,7 @@ def test_a_run_of_nine_nodes_conforms_without_listing_quorums(
     assert run.outputs
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["first_holder", "view_leader", "joint_election"])
 def test_the_generated_code_conforms(name: str) -> None:
     path = ROOT / SPECS / f"{name}.accord"

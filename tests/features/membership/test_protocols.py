@@ -18,11 +18,14 @@ from accordant_runtime.cluster import Driver
 from tests.compiling import ROOT, model_of
 from tests.deciding import decide_claims
 
+pytestmark = pytest.mark.ci
+
 SPECS = Path(__file__).parent / "specs"
 JOINT = (SPECS / "joint_election.accord").read_text()
 SINGLE = (SPECS / "single_change.accord").read_text()
 
 
+@pytest.mark.slow
 def test_joint_consensus_is_proved() -> None:
     assert decide_claims(model_of(JOINT), VerifyOptions()).status == "proved"
 
@@ -35,6 +38,7 @@ def test_a_fact_about_the_size_of_a_set_applies_to_a_variable(sign: str, status:
     assert decide_claims(model_of(text), VerifyOptions()).status == status
 
 
+@pytest.mark.slow
 def test_an_initial_value_can_name_the_node() -> None:
     text = (SPECS / "first_holder.accord").read_text()
     assert decide_claims(model_of(text), VerifyOptions()).status == "proved"
@@ -42,7 +46,7 @@ def test_an_initial_value_can_name_the_node() -> None:
     assert decide_claims(model_of(wrong), VerifyOptions()).status == "refuted"
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_switching_at_once_is_refuted_by_an_execution() -> None:
     joint = "before and (not joint or votes includes Majority of after)"
     assert joint in JOINT
@@ -51,6 +55,7 @@ def test_switching_at_once_is_refuted_by_an_execution() -> None:
     assert isinstance(result.execution, Reachable)
 
 
+@pytest.mark.slow(but=["2 [*] size > total-names0"])
 @pytest.mark.parametrize(
     ("threshold", "names"),
     [

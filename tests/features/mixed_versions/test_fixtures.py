@@ -11,7 +11,8 @@ import pytest
 from tests.features.mixed_versions.versions import ORDERS, ORDERS_2, build, on_fifo
 
 
-@pytest.mark.default_cases("simulator-str-rolling")
+@pytest.mark.ci
+@pytest.mark.slow(but=["simulator-on_fifo-stop"])
 @pytest.mark.parametrize(
     ("links", "proved"),
     [(str, "rolling"), pytest.param(on_fifo, "rolling", marks=pytest.mark.slow), (on_fifo, "stop")],

@@ -15,6 +15,8 @@ from accordant_runtime.step import Request
 from tests.features.mixed_versions import versions
 from tests.features.mixed_versions.versions import ORDERS, ORDERS_2, build, changed, on_fifo, write
 
+pytestmark = pytest.mark.ci
+
 
 def mixed_of(old: Path, new: Path, mode: Any, module: Path | None = None) -> Mixed:
     built = None if module is None else load_module(module)
@@ -36,7 +38,7 @@ PAUSING = tuple(
 )
 
 
-@pytest.mark.default_cases("pausing")
+@pytest.mark.slow(but=["pausing", "stop"])
 @pytest.mark.parametrize(
     ("old", "new", "mode"),
     [
@@ -57,7 +59,7 @@ def test_every_step_conforms(tmp_path: Path, old: str, new: str, mode: str) -> N
     assert any(run.faults["rollbacks"] for run in found) == (mode == "rollback")
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("right", "wrong", "where"),
     [
@@ -74,7 +76,7 @@ def test_a_wrong_conversion_is_a_mismatch(
     assert {(v.kind, v.name) for v in runs(mixed, 12)[1]} == {("mismatch", where)}
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_forgotten_migration_shrinks_and_replays(tmp_path: Path) -> None:
     old, new = write(tmp_path, versions.ELECTION, versions.FORGETFUL)
     saved, nodes = tmp_path / "violation.json", {"Voter": 1, "Candidate": 2}
@@ -90,7 +92,7 @@ def test_a_forgotten_migration_shrinks_and_replays(tmp_path: Path) -> None:
     assert (again.violation.name, again.violation.step) == ("one_leader", 7)
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_counterexample_of_verify_replays(tmp_path: Path) -> None:
     old, new = write(tmp_path, versions.ELECTION, versions.FORGETFUL)
     saved = tmp_path / "executions"
@@ -102,7 +104,6 @@ def test_a_counterexample_of_verify_replays(tmp_path: Path) -> None:
     assert "Upgrade" in result.html()
 
 
-@pytest.mark.ci
 def test_the_mode_is_what_the_module_says_was_proved(tmp_path: Path) -> None:
     old, new = build(tmp_path, ORDERS, ORDERS_2, "stop")
     result = accordant.simulate(new, previous=old, seeds=2, steps=50, jobs=1)
@@ -110,6 +111,7 @@ def test_the_mode_is_what_the_module_says_was_proved(tmp_path: Path) -> None:
     assert "after a full stop" in str(result)
 
 
+@pytest.mark.slow
 def test_a_chain_of_versions(tmp_path: Path) -> None:
     first, second = write(tmp_path, ORDERS, ORDERS_2)
     third = tmp_path / "third.accord"
@@ -121,6 +123,7 @@ def test_a_chain_of_versions(tmp_path: Path) -> None:
     assert max(run.faults["upgrades"] for run in found) > 4
 
 
+@pytest.mark.slow
 def test_a_mode_needs_an_earlier_version(tmp_path: Path) -> None:
     with pytest.raises(UsageError, match="--from"):
         accordant.simulate(build(tmp_path, ORDERS, ORDERS_2)[1], mode="stop")

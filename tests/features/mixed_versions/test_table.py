@@ -18,12 +18,15 @@ from tests.features.mixed_versions.versions import (
     changed,
 )
 
+pytestmark = pytest.mark.ci
+
 
 def only_upgrade(directory: Path, old: str, new: str) -> Any:
     (upgrade,) = upgrades(load_module(build(directory, old, new)[1])).values()
     return upgrade
 
 
+@pytest.mark.slow
 def test_the_table_states_the_old_version_and_the_verdict(tmp_path: Path) -> None:
     old, new = map(load_module, build(tmp_path, ORDERS, ORDERS_2, "stop"))
     upgrade = upgrades(new)[old.SPEC_SHA256]
@@ -35,6 +38,7 @@ def test_the_table_states_the_old_version_and_the_verdict(tmp_path: Path) -> Non
     assert not upgrades(old)
 
 
+@pytest.mark.slow
 def test_messages_convert_by_name(tmp_path: Path) -> None:
     upgrade = only_upgrade(tmp_path, SHAPES, SHAPES_2)
     old, new = upgrade.old, upgrade.new
@@ -67,6 +71,7 @@ def test_a_variable_that_was_never_written_keeps_its_old_initial_value(tmp_path:
     assert (node.log, node.writers) == ((upgrade.new.Clear(),), {"k": {"s2"}})
 
 
+@pytest.mark.slow
 def test_a_rollback_reverses_a_rename(tmp_path: Path) -> None:
     upgrade = only_upgrade(tmp_path, ORDERS, ORDERS_2)
     cluster, stored = make_cluster(upgrade.new), [upgrade.old.Write("done", ("o",), True)]
@@ -82,6 +87,7 @@ def test_state_that_the_old_version_cannot_hold_is_refused(tmp_path: Path) -> No
         upgrade.revert("Store", "s1", make_cluster(upgrade.new), {"strict": True}, stored)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("command", [("check", "--ignore", "RUF"), ("format", "--check")])
 def test_the_module_passes_the_linter(tmp_path: Path, command: tuple[str, ...]) -> None:
     settings = Path(__file__).parents[3] / "pyproject.toml"

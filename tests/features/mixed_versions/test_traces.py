@@ -23,6 +23,8 @@ from tests.features.mixed_versions.test_simulate import mixed_of
 from tests.features.mixed_versions.versions import ORDERS, ORDERS_2, build, changed, on_fifo, write
 from tests.runtime.tracing import write_traces
 
+pytestmark = pytest.mark.ci
+
 
 class Recorder(Observer):
     """Writes the traces that real nodes would write in a simulated run of mixed versions."""
@@ -92,7 +94,7 @@ def checked(directory: Path, **options: Any) -> Any:
     return accordant.check_trace(directory, spec=new, previous=old, **options)
 
 
-@pytest.mark.ci
+@pytest.mark.slow(but=["orders-never"])
 @pytest.mark.parametrize("properties", ["never", 1])
 @pytest.mark.parametrize(
     ("old", "new", "mode"),
@@ -119,7 +121,6 @@ def rewrite(path: Path, change: Callable[[dict[str, Any]], object]) -> None:
     path.write_text("".join(json.dumps(line) + "\n" for line in lines))
 
 
-@pytest.mark.ci
 def test_a_message_that_was_converted_wrongly_deviates(tmp_path: Path) -> None:
     record(tmp_path, ORDERS, ORDERS_2, "rolling", 1)
 
@@ -132,7 +133,6 @@ def test_a_message_that_was_converted_wrongly_deviates(tmp_path: Path) -> None:
     assert (result.status, result.data["kind"]) == ("deviates", "causality")
 
 
-@pytest.mark.ci
 def test_every_version_must_be_named(tmp_path: Path) -> None:
     record(tmp_path, ORDERS, ORDERS_2, "rolling", 1)
     with pytest.raises(UsageError, match="--from"):
@@ -207,6 +207,7 @@ def test_a_broadcast_may_not_skip_a_known_member(tmp_path: Path) -> None:
     assert "not sent to d" in result.detail
 
 
+@pytest.mark.slow
 def test_a_joiner_cannot_receive_what_was_broadcast_before_it(tmp_path: Path) -> None:
     result = gossip(tmp_path, {"early": ["b", "a"], "late": ["a", "b", "c", "d"]}, "early")
     assert (result.status, result.data["kind"]) == ("deviates", "causality")

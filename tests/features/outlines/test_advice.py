@@ -49,7 +49,7 @@ def failure(tmp_path, monkeypatch):
     return verify
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.usefixtures("without_derived_lemmas")
 def test_the_advice_does_not_ask_for_the_outline_that_fails(failure):
     advice = failure(INTERFERENCE, infer=False)["advice"]
@@ -57,7 +57,7 @@ def test_the_advice_does_not_ask_for_the_outline_that_fails(failure):
     assert "the data that Db.prepare reads, or an `invariant` before line 13" in advice
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_step_that_only_prepares_a_violation_names_the_code_that_commits_it(failure):
     advice = failure(TWO_TASKS, infer=False)["advice"]
     assert "Line 15 would fail later, when the code after Db.turn in line 12" in advice
@@ -69,7 +69,7 @@ def test_only_lemmas_without_answers_and_late_calls_are_offered():
     assert unfinished._for_users(compile_text(INTERFERENCE), found) == (plain,)
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_failed_inference_points_to_outlines(failure, monkeypatch):
     found = Found((), False, "time ran out", out_of_time=True, nearly=BOOKKEEPING)
     monkeypatch.setattr(inference, "_find", lambda *arguments: found)

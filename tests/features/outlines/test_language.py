@@ -155,6 +155,7 @@ UNCHANGED = {
 }
 
 
+@pytest.mark.slow(only=["a local that code does not read"])
 @pytest.mark.parametrize("name", UNCHANGED)
 def test_an_outline_changes_no_code_and_no_guard(name):
     body = UNCHANGED[name]

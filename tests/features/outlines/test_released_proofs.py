@@ -11,6 +11,7 @@ SPELLINGS = {"bank_transfer": "t.Transfer.debit_answer[i]", "bucket_log": "w.App
 OUTLINED = {"bank_transfer": "bank_transfer", "bucket_log": "previous/bucket_log_1"}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", SPELLINGS)
 def test_an_old_proof_compiles_and_is_of_the_same_program_as_the_outline(name):
     old = compile_spec(f"{RELEASED}/{name}.accord")

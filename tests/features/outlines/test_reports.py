@@ -67,13 +67,13 @@ def rows(text):
     return re.findall(r"(?m)^    (invariant at line .*?)  +(\w+)$", text)
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_an_outline_has_one_row_unless_details_are_asked_for(report):
     assert rows(report(BUSY)) == [("invariant at line 11", "proved")]
     assert len(rows(report(BUSY, details=True))) == 2
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_an_outline_that_is_false_only_later_is_refuted_in_its_row(report):
     text = report(edited(BUSY, *FALSE["after a task of another key"][0]))
     assert rows(text) == [("invariant at line 11", "refuted")]
@@ -81,6 +81,7 @@ def test_an_outline_that_is_false_only_later_is_refuted_in_its_row(report):
     assert "awaits sleep" in text.partition("at the end")[2]
 
 
+@pytest.mark.regression
 @pytest.mark.ci
 def test_selecting_an_outline_by_the_name_of_its_row_selects_both_claims(report):
     text = edited(BUSY, *FALSE["after a task of another key"][0])
@@ -116,7 +117,7 @@ def test_an_outline_of_a_procedure_has_one_row_for_all_calls(report):
     assert f"\n{outer[0]} is violated by" in report(CALLED, only=[outer[0]])
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_whole_states_do_not_name_the_mailbox(report):
     text = report(ANSWERS, search=0.2, details=True)
     assert "n1.Go awaits Db.prepare in line 16, which has run" in text

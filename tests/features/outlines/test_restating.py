@@ -172,7 +172,7 @@ def test_what_two_winning_answers_would_mean_is_left_to_the_derivation():
     assert not re.search(r"\.answered|_answer", text_of(proof.invariants))
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_infer_prints_and_writes_the_outlines_that_hold_at_all_later_awaits(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("ACCORDANT_CACHE", str(tmp_path / "cache"))

@@ -34,7 +34,7 @@ def test_a_version_that_only_adds_an_outline_shares_all_handlers():
     assert not [handler.name for handler in role.handlers if handler.name.endswith("_old")]
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_the_outlines_of_both_versions_prove_an_upgrade(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     Path("v1.accord").write_text(OLD)
@@ -45,6 +45,7 @@ def test_the_outlines_of_both_versions_prove_an_upgrade(tmp_path, monkeypatch):
     assert accordant.check_proof("u.cert", spec="v2.accord", **options).exit_code == 0
 
 
+@pytest.mark.regression
 @pytest.mark.ci
 def test_a_false_outline_of_the_old_version_refutes_no_upgrade(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
@@ -56,7 +57,7 @@ def test_a_false_outline_of_the_old_version_refutes_no_upgrade(tmp_path, monkeyp
     assert (result.claim("stop").status, result.exit_code) == ("proved", 0)
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_an_outline_that_only_a_mixed_cluster_violates_refutes_no_upgrade(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     Path("v1.accord").write_text(OLD)

@@ -66,7 +66,7 @@ def statuses(result):
     return {name: result.claim(name).status for name in (AT_ITS_LINE, WAITING)}
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.parametrize("failure", ["", " stops"])
 def test_a_true_outline_is_proved_and_has_a_certificate(failure):
     text = edited(BUSY, ("role Node", f"role Node{failure}"))
@@ -99,6 +99,8 @@ WITHOUT_CODE = {
 }
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 @pytest.mark.parametrize("name", WITHOUT_CODE)
 def test_the_interpreter_and_the_prover_agree_on_which_conditions_must_be_defined(name):
     body, is_code = WITHOUT_CODE[name]
@@ -117,6 +119,7 @@ role Node:
 
 
 @pytest.mark.ci
+@pytest.mark.slow(but=["at its line"])
 @pytest.mark.parametrize("name", FALSE)
 def test_a_false_outline_is_refuted_by_an_execution_that_the_interpreter_confirms(name):
     edits, claim = FALSE[name]
@@ -131,7 +134,7 @@ def test_a_false_outline_is_refuted_by_an_execution_that_the_interpreter_confirm
     assert (found[shown[0]].title, shown[1].line) == ("refuted", 11)
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_an_outline_that_is_not_inductive_is_reported_with_the_step_that_breaks_it():
     text = edited(BUSY, (RESET, "when light = (true, true, false): armed := false"))
     text += "    on request Flip:\n        let (a, b, c) = light\n        light := (b, c, a)\n"
@@ -143,7 +146,7 @@ def test_an_outline_that_is_not_inductive_is_reported_with_the_step_that_breaks_
     assert "n1: on request Reset  (line 15)" in result.text
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_the_simulator_checks_an_outline_while_its_task_waits():
     Path("p.accord").write_text(edited(BUSY, *FALSE["after a task of another key"][0]))
     result = accordant.simulate("p.accord", jobs=1, seeds=5)
@@ -203,6 +206,7 @@ safety honest: forall a, b: Node: b in a.heard implies b.greeted
 """
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("options", [(), ("--only", "honest"), ("--details",)])
 def test_only_details_list_the_derived_lemmas(options):
     Path("p.accord").write_text(GREETING)
@@ -252,6 +256,7 @@ safety head_exists: forall f: File: Store.head = some f implies f in Store.files
 """
 
 
+@pytest.mark.ci
 def test_an_ended_outline_need_not_hold_during_the_cleanup():
     def violation(text):
         return search(Machine(spec_of(compile_text(text))), work=60_000).violation

@@ -23,7 +23,7 @@ def proved(report):
     return {one.property.name for one in report.properties if one.status == "proved"}
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_the_model_the_interpreter_and_the_code_agree_on_list_keys():
     spec = compiled(TALLY + "safety wrong: forall p: list int: Counter.counts[p] <= 0\n")
     comparison = Comparison(spec, Outcome(0))
@@ -45,6 +45,7 @@ def test_a_search_tries_the_condition_of_a_clear_on_stored_list_keys(index, brok
     assert [name for name, _ in found] == broken
 
 
+@pytest.mark.ci
 def test_a_node_keeps_list_keys_across_a_restart(tmp_path):
     module = module_of(compiled(TALLY).protocol)
     file = cluster_file(tmp_path, module, {})
@@ -61,6 +62,7 @@ def test_a_node_keeps_list_keys_across_a_restart(tmp_path):
     assert asyncio.run(add([], [1], [1, 2])) == ([2, 1, 3], (1, 2, 0))
 
 
+@pytest.mark.slow
 def test_a_local_with_a_default_is_none_while_it_is_out_of_scope():
     spec = compiled(LEDGER)
     comparison = Comparison(spec, Outcome(0))

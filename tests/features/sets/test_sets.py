@@ -46,6 +46,7 @@ def start(model: Model, sizes: dict[str, int]) -> Structure:
 # --- proofs ------------------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 def test_it_is_proved() -> None:
     report = decide_claims(model_of(TEXT), VerifyOptions())
     assert {result.property.name: result.status for result in report.properties} == {
@@ -71,6 +72,7 @@ def test_that_a_set_can_be_sent_is_what_the_guard_says() -> None:
     assert "on_timeout_tell" not in [action.handler for action, _, _ in successors(model, state)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("old", "new", "breaks"),
     [
@@ -97,6 +99,7 @@ def test_a_mistake_is_refuted_by_an_execution_of_the_code(old: str, new: str, br
     assert breaks in [violation.name for violation in monitor.violations]
 
 
+@pytest.mark.slow
 def test_a_story_tells_sets_by_what_is_in_them() -> None:
     text = changed("output Heard(rumours)", "output Heard(known)")
     report = decide_claims(model_of(text), VerifyOptions(only=("heard_is_told",)))
@@ -174,9 +177,8 @@ possible alike: forall a, b: Lamp: a.lit = b.lit and a.lit != {}
 """
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.parametrize("colour", ["opaque Colour", "enum Colour: Red", "ordered Colour"])
-@pytest.mark.slow_cases("opaque Colour", "ordered Colour")
 def test_what_is_possible_with_all_sets(colour: str) -> None:
     model = model_of(LAMPS.replace("COLOUR", colour))
     verdict = decide(model, model.possibilities[0], 120.0).verdict
@@ -209,6 +211,7 @@ def violations(directory: Path, change: tuple[str, str] = ("", "")) -> list[str]
     return [violation.kind for violation in monitor.violations]
 
 
+@pytest.mark.ci
 def test_the_code_takes_the_steps_of_the_model(tmp_path: Path) -> None:
     assert violations(tmp_path) == []
 

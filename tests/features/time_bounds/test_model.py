@@ -22,7 +22,7 @@ from tests.compiling import compile_text, model_of
 from tests.features.time_bounds.variants import FOLDER, text_of
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "assumption"),
     [
@@ -39,14 +39,14 @@ def test_a_proof_with_a_bound_is_confirmed_and_lists_it(name, assumption):
     assert assumption in str(result.data)
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "old", "new"),
     [
         ("watchdog", ", timers late 100", ""),
-        pytest.param("watchdog", "late 100", "late 101", marks=pytest.mark.slow),
+        ("watchdog", "late 100", "late 101"),
         ("receipt_lease", ", messages within 50", ""),
-        pytest.param("heartbeat", "within 50", "within 51", marks=pytest.mark.slow),
+        ("heartbeat", "within 50", "within 51"),
         ("heartbeat", "late 20", "late 21"),
         ("heartbeat", "Beat reliable", "Beat"),
     ],
@@ -120,7 +120,7 @@ def test_the_interpreter_keeps_the_bounds(old, new, violated):
     assert (found.violation is not None, found.undecided) == (violated, {})
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_counterexample_to_induction_shows_ages(tmp_path):
     (path := tmp_path / "spec.accord").write_text(text_of("receipt_lease", "(999 -", "(9 -"))
     result = accordant.verify(path, only=["grants_are_covered"], search=0.1, infer=False, jobs=1)
@@ -153,6 +153,7 @@ def test_the_words_of_the_bounds_are_still_names():
     assert model.clocks.within == 5
 
 
+@pytest.mark.ci
 def test_export_and_upgrades_refuse_a_bound_by_name():
     bounded = compile_text(text_of("watchdog"))
     with pytest.raises(UsageError, match="timers late"):

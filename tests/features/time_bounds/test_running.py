@@ -58,7 +58,8 @@ def runs(name, module, seeds, model=None):
         yield simulate(module, cluster, seed, steps=100, observer=monitor, record=True), monitor
 
 
-@pytest.mark.default_cases("receipt_lease")
+@pytest.mark.ci
+@pytest.mark.slow(but=["links"])
 @pytest.mark.parametrize("name", SIZES)
 def test_simulations_conform_and_replay(name):
     module, model = module_of(text_of(name)), model_of(text_of(name))
@@ -67,7 +68,7 @@ def test_simulations_conform_and_replay(name):
         assert not replay(module, loads(module, dumps(module, run.schedule))).skipped
 
 
-@pytest.mark.default_cases("watchdog")
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("name", "old", "new", "violation", "obstacle"),
     [
@@ -87,7 +88,7 @@ def test_a_run_under_a_looser_bound_does_not_conform_or_replay(name, old, new, v
         replay(strict, loads(strict, text))
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_the_state_machine_keeps_the_bounds():
     text = text_of("heartbeat")
     module = module_of(text)
@@ -100,6 +101,7 @@ def test_the_state_machine_keeps_the_bounds():
     run_state_machine_as_test(machine, settings=quick)
 
 
+@pytest.mark.ci
 def test_a_node_reports_overdue_timers(tmp_path):
     module, clock = module_of(BELL), Manual()
     nodes = Nodes(module, {"Node": 1}, tmp_path)
@@ -148,6 +150,7 @@ def test_a_trace_is_checked_without_the_bounds_and_says_so(tmp_path):
     assert "not checked: the bounds on timers and messages" in result.text
 
 
+@pytest.mark.ci
 def test_nodes_report_a_slow_frame(tmp_path, monkeypatch):
     monkeypatch.setattr(drift, "SECONDS", 0.02)
     nodes, clock = Nodes(module_of(BELL), {"Node": 2}, tmp_path), Manual()

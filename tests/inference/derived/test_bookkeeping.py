@@ -9,6 +9,8 @@ from accordant.pipeline.proof.stages.of_spec import prove_without_inference
 
 from tests.compiling import compile_text
 
+pytestmark = pytest.mark.ci
+
 HERE = Path(__file__).parent
 
 OPTIONS = VerifyOptions(timeout=3000, search=False, instances=False, vacuity=False)
@@ -190,7 +192,7 @@ SPECS = {
 }
 
 
-@pytest.mark.ci
+@pytest.mark.slow(but=["armed", "key_stays"])
 @pytest.mark.parametrize("name", SPECS)
 def test_it_is_proved(name: str) -> None:
     report = prove_without_inference(compile_text(SPECS[name]), OPTIONS)
@@ -198,7 +200,7 @@ def test_it_is_proved(name: str) -> None:
     assert report.inferred.derived
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_pair_that_can_fall_is_not() -> None:
     spec = compile_text(PAIR.replace("if s > stamp:", "if s > stamp or s < stamp:"))
     assert prove_without_inference(spec, OPTIONS).status == "not inductive"

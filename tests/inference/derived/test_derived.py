@@ -53,6 +53,8 @@ def derived(text):
     return prove_without_inference(compile_text(text), PROOF_ONLY)
 
 
+@pytest.mark.ci
+@pytest.mark.slow(but=["a late call", "one writer"])
 @pytest.mark.parametrize("name", CASES)
 def test_a_spec_is_proved_with_derived_lemmas(name):
     report = derived(CASES[name][0])
@@ -61,12 +63,14 @@ def test_a_spec_is_proved_with_derived_lemmas(name):
 
 
 @pytest.mark.ci
+@pytest.mark.slow(but=["a failed match", "an unused option in an answer"])
 @pytest.mark.parametrize("name", CASES)
 def test_its_false_twin_is_not_proved(name):
     text, edit = CASES[name]
     assert not is_proved(derived(edited(text, edit)))
 
 
+@pytest.mark.ci
 def test_a_step_property_adds_no_paths_and_no_candidates_for_unrelated_steps():
     plain = """protocol Unrelated
 request Bump
@@ -96,6 +100,7 @@ def test_a_written_proof_is_not_derived(monkeypatch):
     assert not report.inferred.text
 
 
+@pytest.mark.slow
 def test_only_the_needed_lemmas_are_reported():
     report = derived(GROWING)
     used = {name for result in report.obligations for name in result.uses}
@@ -103,7 +108,7 @@ def test_only_the_needed_lemmas_are_reported():
     assert "Bump" not in report.inferred.text
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_broken_outline_shows_the_step_that_interferes():
     report = derived(INTERFERENCE)
     spans = {claim.name: claim.span for claim in report.model.properties}
@@ -113,7 +118,7 @@ def test_a_broken_outline_shows_the_step_that_interferes():
     assert is_proved(derived(INTERFERENCE + "invariant stays_even: Db.turns % 2 = 0\n"))
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_the_proof_checker_confirms_them_and_the_next_run_finds_them(tmp_path, monkeypatch):
     path = tmp_path / "p.accord"
     path.write_text(LATE_CALL)

@@ -117,13 +117,14 @@ def spec(name):
     return text
 
 
-@pytest.mark.ci_cases("set", "list", "keys", "range")
+@pytest.mark.ci
+@pytest.mark.slow(but=["set"])
 @pytest.mark.parametrize("name", CASES)
 def test_a_loop_is_proved_without_a_lemma_about_what_remains(name):
     assert is_proved(derived(spec(name)))
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_loop_goes_through_the_collection_as_it_was_at_first():
     text = edited(spec("an assertion"), ("sleep(1)", "sleep(1)\n            done := {}"))
     assert not is_proved(derived(text))

@@ -10,6 +10,8 @@ from accordant.inference.simplify import simplifications
 from tests.compiling import compile_text
 from tests.upgrade.verified import edited
 
+pytestmark = pytest.mark.ci
+
 WATERMARK = (Path(__file__).parent / "watermark.accord").read_text()
 
 CURSOR = """protocol Cursor

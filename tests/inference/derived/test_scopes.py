@@ -6,6 +6,8 @@ from accordant.diagnostics import Source
 from accordant.frontend import compile_source
 from accordant.inference.derived import scopes
 
+pytestmark = pytest.mark.ci
+
 SWEEP = """\
 protocol Sweep
 opaque Job

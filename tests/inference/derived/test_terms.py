@@ -11,6 +11,8 @@ from accordant.pipeline.proof.stages import selection
 
 from tests.compiling import compile_spec
 
+pytestmark = pytest.mark.ci
+
 HOMES = """protocol Homes
 opaque File
 opaque Host
@@ -63,7 +65,7 @@ def checked(folder, change):
     return accordant.check_proof(folder / "changed.json", spec=spec, jobs=1, cache=folder / "c")
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_certificate_has_the_lemma_as_a_term(certified):
     data = json.loads((certified / "proof.json").read_text())
     assert data["version"] == 5
@@ -71,7 +73,6 @@ def test_a_certificate_has_the_lemma_as_a_term(certified):
     assert checked(certified, lambda terms: None).ok
 
 
-@pytest.mark.ci
 def test_the_next_run_takes_it_from_the_cache(certified, monkeypatch):
     monkeypatch.delattr(selection, "select")
     result = verify(certified, details=True)
@@ -79,13 +80,11 @@ def test_the_next_run_takes_it_from_the_cache(certified, monkeypatch):
     assert "derived_late_cache_drop" in result.text
 
 
-@pytest.mark.ci
 @pytest.mark.parametrize("term", [True, False])
 def test_a_changed_term_is_not_taken_on_trust(certified, term):
     assert not checked(certified, lambda terms: terms.update(dict.fromkeys(terms, term))).ok
 
 
-@pytest.mark.ci
 @pytest.mark.parametrize(
     ("name", "term"),
     [
@@ -105,7 +104,7 @@ def test_a_term_that_is_no_lemma_of_the_model_is_refused(certified, name, term):
         checked(certified, lambda terms: terms.update({name: term}))
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_false_twin_is_not_proved(tmp_path):
     (tmp_path / "homes.accord").write_text(HOMES.replace("if file not in home: ", ""))
     assert not verify(tmp_path).ok
@@ -123,7 +122,7 @@ def test_a_formula_survives_its_json_form(name):
             assert reader.formula(json.loads(json.dumps(to_json(claim.formula)))) == claim.formula
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_an_upgrade_gets_lemmas_with_texts_whatever_is_cached(certified):
     (certified / "old.accord").write_text(HOMES)
     spec = certified / "homes.accord"
@@ -132,7 +131,6 @@ def test_an_upgrade_gets_lemmas_with_texts_whatever_is_cached(certified):
     assert result.ok, result.text
 
 
-@pytest.mark.ci
 def test_a_lemma_of_the_last_run_has_the_text_of_the_edited_spec(tmp_path):
     for text in (HOMES, re.sub(r"\bHome\b", "Site", HOMES)):
         (tmp_path / "homes.accord").write_text(text)

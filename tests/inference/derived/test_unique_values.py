@@ -113,6 +113,8 @@ LARGE = {
 CASES = SMALL | LARGE
 
 
+@pytest.mark.ci
+@pytest.mark.slow(but=["a counter per key", "a message with a new key"])
 @pytest.mark.parametrize(
     "name", [*SMALL, *(pytest.param(name, marks=pytest.mark.slow) for name in LARGE)]
 )

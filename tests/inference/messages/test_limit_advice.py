@@ -92,6 +92,7 @@ def test_the_advised_bound_completes_the_proof():
     assert advice_on(bounded) == ()
 
 
+@pytest.mark.ci
 def test_the_advised_invariant_with_before_completes_the_proof():
     (advice,) = advice_on(ORDER)
     assert "an `invariant` can use both" in advice
@@ -114,6 +115,7 @@ def test_a_definition_is_named_only_if_an_open_claim_uses_it():
     assert spelling_advice(protocol, {"unpaid"}) == ()
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("has_time", [True, False], ids=["proved again", "no time for that"])
 def test_a_report_names_no_line_of_a_proved_claim(has_time, monkeypatch):
     if not has_time:
@@ -129,6 +131,7 @@ def test_a_report_names_no_line_of_a_proved_claim(has_time, monkeypatch):
     assert f"In line {line_of(PARTLY_PROVED, 'safety in_order')}, " in advice
 
 
+@pytest.mark.slow
 def test_the_advised_ghost_lets_inference_complete_the_proof():
     assert infer(compile_text(WITH_GHOST).model).complete
 

@@ -44,6 +44,7 @@ def respelled(text):
     return text
 
 
+@pytest.mark.ci
 def test_check_the_editor_and_a_failed_proof_show_the_declarations(tmp_path):
     line = line_of(PAIRS, "broadcast Prepare")
     (advice,) = spelling_advice(compile_text(PAIRS).protocol)
@@ -57,6 +58,7 @@ def test_check_the_editor_and_a_failed_proof_show_the_declarations(tmp_path):
     assert (result.code, result.err) == (0, f"{path}:{line}: note: {note.message}\n")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", SPELLINGS)
 def test_the_editor_rewrites_the_spec(name):
     text = respelled(SPELLINGS[name])
@@ -74,6 +76,7 @@ def test_an_identifier_with_another_use_stays_and_a_taken_name_is_avoided():
     assert "assume unique_ids" in text
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     "edit",
     [
@@ -103,6 +106,8 @@ CHANGED_MEANINGS = {
 }
 
 
+@pytest.mark.regression
+@pytest.mark.ci
 @pytest.mark.parametrize("name", CHANGED_MEANINGS)
 def test_there_is_no_rewrite_that_would_compile_but_mean_something_else(name):
     text = CHANGED_MEANINGS[name]
@@ -119,7 +124,8 @@ def test_a_spec_with_a_written_proof_gets_no_note():
     assert not obstacles(compile_text(PAIRS + "invariant known: true\n").protocol)
 
 
-@pytest.mark.slow
+@pytest.mark.ci
+@pytest.mark.slow(only=["picked"])
 @pytest.mark.parametrize("name", ["picked", "integers"])
 def test_the_rewritten_spec_needs_no_written_line(name, tmp_path):
     path = tmp_path / "paxos.accord"

@@ -8,6 +8,8 @@ import pytest
 
 from tests.upgrade.verified import edited
 
+pytestmark = pytest.mark.slow
+
 HERE = Path(__file__).parent
 RING = "ring_election"
 
@@ -35,13 +37,11 @@ def assert_confirmed(result):
     assert "obligations confirmed" in result.stdout
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("name", GUARDS)
 def test_a_protocol_is_proved_and_confirmed(name, tmp_path):
     assert_confirmed(verified((HERE / f"{name}.accord").read_text(), tmp_path, "--recheck"))
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("name", GUARDS)
 def test_it_is_refuted_without_a_guard(name, tmp_path):
     result = verified(edited((HERE / f"{name}.accord").read_text(), GUARDS[name]), tmp_path)
@@ -60,6 +60,5 @@ RING_WITH_ORIGINS = edited(
 )
 
 
-@pytest.mark.slow
 def test_a_ring_with_origins_is_proved_without_inference(tmp_path):
     assert_confirmed(verified(RING_WITH_ORIGINS, tmp_path, "--no-infer", "--recheck"))

@@ -52,7 +52,8 @@ def is_proved(text):
     return all(result.status == "proved" for result in report.properties)
 
 
-@pytest.mark.slow
+@pytest.mark.ci
+@pytest.mark.slow(only=["Lease", "Mutex"])
 @pytest.mark.parametrize("name", RECIPES)
 def test_a_recipe_is_proved(name):
     assert is_proved(RECIPES[name])

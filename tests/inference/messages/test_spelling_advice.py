@@ -65,6 +65,7 @@ def test_spellings_that_inference_reads_get_no_advice():
     assert advice_on(INTEGERS) == ()
 
 
+@pytest.mark.ci
 def test_the_advice_is_reported_only_when_inference_has_failed():
     one = compile_text(COUNTED)
     options = VerifyOptions(timeout=3000, search=False, instances=False, vacuity=False)

@@ -55,6 +55,8 @@ SPELLINGS = {
 }
 
 
+@pytest.mark.ci
+@pytest.mark.slow(but=["flipped"])
 @pytest.mark.parametrize("name", SPELLINGS)
 def test_the_first_simplified_model_has_no_numbers(name):
     first = next(simplifications(compile_text(edited(INTEGERS, *SPELLINGS[name])).model))
@@ -72,6 +74,7 @@ def test_each_spelling_is_inferred(name):
     assert all(result.status == "proved" for result in report.properties)
 
 
+@pytest.mark.ci
 def test_a_comparison_of_sets_has_the_value_of_the_comparison_of_sizes():
     operators = ("=", "!=", "<", "<=", ">", ">=")
     bounds = ("0", "1", "size(Node)", "size(Node) - 1", "size(Node - n)", "size(Node) + 1")

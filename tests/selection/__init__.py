@@ -1,1 +1,0 @@
-"""Chooses the guards that run for every commit: see `__main__`."""
