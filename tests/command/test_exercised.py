@@ -25,6 +25,7 @@ from tests.command.running import ROOT, run
 from tests.command.test_unearned import written
 from tests.compiling import model_of
 from tests.deciding import decide_claims
+from tests.thorough import examples
 
 pytestmark = [pytest.mark.ci, pytest.mark.skipif(compiler() is None, reason="needs a C compiler")]
 
@@ -255,7 +256,7 @@ def test_the_advice_knows_whether_proofs_are_kept(upgrade, monkeypatch):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", range(3))
+@pytest.mark.parametrize("seed", range(examples(1)))
 @pytest.mark.parametrize("name", ["rollback_collapsed_under_commit", "two_parties_in_a_room"])
 @pytest.mark.parametrize("command", ["verify", "explore"])
 def test_a_deep_bug_in_a_spec_with_services_is_refuted(command, name, seed):

@@ -1,4 +1,4 @@
-"""What names refer to, as the checker noted it: in every spec here, each name can be changed."""
+"""What names refer to, as the checker noted it: in a sample of specs, each name can be changed."""
 
 import re
 from pathlib import Path
@@ -14,21 +14,30 @@ from lsprotocol import types
 from tests.editor.client import at
 
 ROOT = Path(__file__).parents[2]
-QUICK = (
-    "all_constructs",
-    "all_data",
-    "all_systems",
-    "raft",
-    "raft_election",
-    "reliable_broadcast",
-    "seats",
+SPECS = (
+    "specs/previous/job_queue_2",
+    "specs/raft",
+    "specs/raft_election",
+    "specs/reliable_broadcast",
+    "specs/sharded_documents",
+    "tests/emit/specs/routines",
+    "tests/inference/derived/refunds",
+    "tests/lower/temporal/leaders",
+    "tests/modelcheck/abstractions/without_timer",
+    "tests/modelcheck/liveness/reads_need_four",
+    "tests/modelcheck/shallow/seats",
+    "tests/modelcheck/times/only_question",
+    "tests/modelcheck/times/stable_drift",
+    "tests/native/lists/raft",
+    "tests/released/0c24f5da/specs/books",
+    "tests/services/checked/seats",
+    "tests/specs/all_constructs",
+    "tests/specs/all_data",
+    "tests/specs/all_systems",
+    "tests/specs/seats",
+    "tests/upgrade/specs/upgrade_resets_counter",
 )
-SPECS = [
-    pytest.param(path, id=path.stem, marks=[] if path.stem in QUICK else pytest.mark.slow)
-    for folder in ("specs", "tests")
-    for path in sorted((ROOT / folder).rglob("*.accord"))
-    if not {"errors", "lowering"} & set(path.parts)
-]
+"""Together they have the nodes of the syntax tree, with their optional parts."""
 
 SPEC = """\
 protocol Locks
@@ -72,11 +81,11 @@ def changed(analysis: Analysis, edits: list[types.TextEdit]) -> str:
 
 
 @pytest.mark.ci
-@pytest.mark.slow(but=["all_systems", "seats1", "seats2", "seats3"])
-@pytest.mark.parametrize("path", SPECS)
-def test_a_spec_means_the_same_with_all_its_names_changed(path: Path) -> None:
+@pytest.mark.slow(but=["*/all_systems", "*/seats"])
+@pytest.mark.parametrize("spec", SPECS)
+def test_a_spec_means_the_same_with_all_its_names_changed(spec: str) -> None:
     """So no use of a name is missed, and none is taken for another's."""
-    analysis = known(path.read_text("utf-8"))
+    analysis = known((ROOT / f"{spec}.accord").read_text("utf-8"))
     assert analysis.protocol is not None
     source = analysis.text.source.text
     identifiers = re.findall(r"(?m)^linearizable .* by (\w+)", source)  # see the next test

@@ -31,7 +31,7 @@ def test_djangos_aliases_defaults_and_local_times():
     )
 
 
-@pytest.mark.slow
+@pytest.mark.soak("test_sqlalchemy_tables_answer_as_memory_does")
 @pytest.mark.parametrize("library", ["sqlalchemy", "django"])
 def test_many_more_calls(library, url):
     in_own_process(compare, library, module_file("warehouse"), url, 2, 1500)
