@@ -8,14 +8,6 @@ from tests.compiling import ROOT, compile_spec
 from tests.deciding import decide_claims
 from tests.inference.patiently import CHECK, infer
 
-QUICK = {
-    "barrier",  # each value of a counter has a next one
-    "first_committer",  # a clock is common to all keys
-    "handover",  # constants are as assumed, and a node that has not started holds nothing
-    "offsets",  # what is volatile comes back from what is durable
-}
-"""Those that do not take long, and what their proofs hang on."""
-
 FILES = [path.stem for path in sorted((ROOT / "tests/inference/protocols").glob("*.accord"))]
 
 
@@ -23,7 +15,7 @@ FILES = [path.stem for path in sorted((ROOT / "tests/inference/protocols").glob(
 @pytest.mark.parametrize(
     "name",
     [
-        name if name in QUICK else name
+        name
         for name in FILES
         if name not in ("abd", "german", "last_write_wins")  # test_spelling.py proves these
     ],
