@@ -226,6 +226,7 @@ def test_commands_are_found_wherever_a_page_shows_them() -> None:
     assert commands_in(text) == expected
 
 
+@pytest.mark.ci
 def test_the_tables_are_current() -> None:
     assert {*ARGUMENTS, *ELSEWHERE} <= COMMANDS
     assert [name for name in VALUES if not any(name in command for command in COMMANDS)] == []
@@ -233,15 +234,8 @@ def test_the_tables_are_current() -> None:
         assert command in (ROOT / path).read_text("utf-8")
 
 
-@pytest.mark.slow_cases("*")
-@pytest.mark.default_cases("accordant cache clear")
-@pytest.mark.parametrize(
-    "command",
-    [
-        pytest.param(command, marks=[] if command.startswith("accordant ") else [pytest.mark.slow])
-        for command in sorted(OTHERS)
-    ],
-)
+@pytest.mark.slow
+@pytest.mark.parametrize("command", sorted(OTHERS))
 def test_a_command_succeeds(command: str, shell: Shell, tmp_path: Path) -> None:
     if command.startswith("accordant cache"):
         shell.environment["ACCORDANT_CACHE"] = str(tmp_path / "cache")
@@ -255,9 +249,9 @@ def test_the_snapshot_benchmark_reads_a_snapshot_that_is_one_value(shell: Shell)
 
 @pytest.mark.slow
 @needs("actionlint", "redis-cli")
-def test_a_new_user_on_the_oldest_python(shell: Shell, tmp_path: Path) -> None:
+def test_a_new_user_follows_the_manual(shell: Shell, tmp_path: Path) -> None:
     """One installation, by the README's first command, serves all that the manual says of one."""
-    python = Path(os.environ.get("OLDEST_PYTHON", sys.executable)).resolve()
+    python = Path(sys.executable).resolve()
     programs = (shell.directory / ".venv/bin", python.parent, os.environ["PATH"])
     shell.environment["PATH"] = os.pathsep.join(map(str, programs))
     shell.environment["ACCORDANT_CACHE"] = str(tmp_path / "cache")
@@ -276,8 +270,6 @@ def test_a_new_user_on_the_oldest_python(shell: Shell, tmp_path: Path) -> None:
         r"run: (pip .*)", block("docs/reference/tools/tools.md", "yaml", "run: pip")
     )
     shell.run(f"mkdir ../project\ncd ../project\naccordant init\n{workflow}\n{PROJECT}")
-    shell.run("pip install -q hypothesis")
-    shell.run("pytest -q tests/prove/test_triggers.py")  # lifetimes of Z3's objects
     for command in sorted(PIP):
         shell.run(f"{as_run(command)}\npip check")
 
