@@ -121,7 +121,7 @@ class Codec:
                 return [self.encode(part) for part in value]
             case frozenset() | set():
                 return sorted((self.encode(part) for part in value), key=json.dumps)
-            case dict():
+            case dict() | frozendict():
                 return sorted((self.encode(pair) for pair in value.items()), key=json.dumps)
             case _ if dataclasses.is_dataclass(value):
                 fields = [self.encode(getattr(value, f.name)) for f in dataclasses.fields(value)]
@@ -257,7 +257,7 @@ class Codec:
         return [[_key(key, text), value] for text, value in table.items()]
 
     def _map(self, shape: MapShape, data: Json) -> dict[Any, Any]:
-        if shape.frozen and isinstance(data, dict):
+        if shape.frozen and isinstance(data, dict | frozendict):
             data = self.pairs(shape.key, data)
         entries: dict[Any, Any] = {}
         for pair in _expect(data, list, "a list of pairs of a key and a value"):
@@ -271,7 +271,11 @@ class Codec:
 
     def _case(self, shape: UnionShape, data: Json) -> Any:
         given = {data: []} if isinstance(data, str) else data
-        if not isinstance(given, dict) or len(given) != 1 or next(iter(given)) not in shape.names:
+        if (
+            not isinstance(given, dict | frozendict)
+            or len(given) != 1
+            or next(iter(given)) not in shape.names
+        ):
             raise CodecError(
                 f"{show(data):.200} should be a case of {shape.name}, in the form "
                 f'{{"{shape.names[0]}": [fields]}}; its cases are: {", ".join(shape.names)}'
@@ -280,7 +284,7 @@ class Codec:
         return self._class(shape.cases[shape.names.index(name)], fields, name)
 
     def _class(self, shape: ClassShape, data: Json, name: str) -> Any:
-        if isinstance(data, dict):
+        if isinstance(data, dict | frozendict):
             data = _in_order(shape.names, data, name)
         values = _expect(data, list, f"the list of `{name}`'s fields")
         if len(values) != len(shape.parts):
@@ -289,7 +293,7 @@ class Codec:
         return shape.make(*(self.decode(p, v) for p, v in zip(shape.parts, values, strict=True)))
 
 
-def _in_order(names: tuple[str, ...], data: dict[str, Json], whole: str) -> list[Json]:
+def _in_order(names: tuple[str, ...], data: Mapping[str, Json], whole: str) -> list[Json]:
     """Return the values of an object with a key for each field, in the order of the fields.
 
     A key is the Python name of a field, or its name in the spec, which may differ in case and
@@ -341,6 +345,8 @@ def _has_object(data: Json, depth: int = 0) -> bool:
     """Whether an opaque value has an object in it that stands for nothing but a dict."""
     if isinstance(data, list):
         return depth < _DEEPEST and any(_has_object(part, depth + 1) for part in data)
+    if isinstance(data, frozendict):
+        return True
     return isinstance(data, dict) and data.keys() not in ({"bytes"}, {"hex"}, {"sha256", "size"})
 
 

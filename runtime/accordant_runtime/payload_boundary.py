@@ -11,7 +11,7 @@ from typing import Any, Final, TypeAlias
 
 from accordant_runtime.contract import Module, NodeId
 from accordant_runtime.frozen import FrozenMap
-from accordant_runtime.payloads import PREFIX, Hashable, pack, unpack
+from accordant_runtime.payloads import PREFIX, Hashable, fields_of, pack, unpack
 from accordant_runtime.roster import nodes
 from accordant_runtime.types import (
     ClassShape,
@@ -61,12 +61,21 @@ boundary_of: Final[Callable[..., Boundary]] = lru_cache(maxsize=16)(Boundary)
 
 
 def pack_unhashable(value: Any) -> Any:
-    """Pack a constant for `simulate`, whose nodes can hold any hashable value as it is."""
+    """Pack a constant for `simulate`, whose nodes can hold most hashable values as they are."""
     try:
         hash(value)
     except TypeError:
         return pack(value)
-    return value
+    return pack(value) if _has_frozendict(value) else value
+
+
+def _has_frozendict(value: Any) -> bool:
+    """A schedule would take one for a map, and equal ones can differ in their `repr`."""
+    if isinstance(value, str | bytes | int | frozendict):
+        return isinstance(value, frozendict)
+    if isinstance(value, tuple | frozenset):
+        return any(map(_has_frozendict, value))
+    return any(_has_frozendict(getattr(value, name, 0)) for name in fields_of(type(value)) or ())
 
 
 def pack_simulated(value: Any) -> Any:

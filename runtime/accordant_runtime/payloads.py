@@ -41,6 +41,7 @@ DEEPEST: Final = 64
 
 _PLAIN_DEPTH: Final = 32  # as in wire/values.py
 _TUPLE, _SET, _FROZENSET, _DICT, _INTEGER, _INSTANCE, _MEMBER = range(1, 8)
+_FROZENDICT: Final = 15  # which wraps a dict
 _SCALARS: Final[Mapping[type, tuple[int, Callable[[Any], Any], Callable[[Any], Any]]]] = {
     UUID: (8, lambda value: value.bytes, lambda data: UUID(bytes=data)),
     Decimal: (9, str, Decimal),
@@ -59,6 +60,7 @@ _MAKERS: Final[Mapping[int, Callable[[Any], Any]]] = {
     _SET: set,
     _FROZENSET: frozenset,
     _DICT: dict,
+    _FROZENDICT: frozendict,
     _INTEGER: from_bytes,
     _INSTANCE: lambda parts: _instance(*parts),
     _MEMBER: lambda parts: _member(*parts),
@@ -185,7 +187,7 @@ def fields_of(class_: Any) -> dict[str, Any] | None:
 
 def _default(value: object, factory: Any) -> object:
     """Return a field's default. Factories such as `uuid4` would differ between nodes: not those."""
-    if factory in (list, dict, set, tuple, frozenset):
+    if factory in (list, dict, set, tuple, frozenset, frozendict):
         return factory()
     missing = value is dataclasses.MISSING or value is msgspec.NODEFAULT
     return REQUIRED if missing or factory not in (None, dataclasses.MISSING) else value
@@ -328,6 +330,8 @@ def _plain(value: Any, room: int, keep: bool) -> Any:
             }
         pairs = [(_plain(k, room, keep), _plain(v, room, keep)) for k, v in value.items()]
         return Ext(_DICT, _write(pairs if keep else sorted(pairs, key=lambda p: _write(p[0]))))
+    if kind is frozendict:
+        return Ext(_FROZENDICT, _write(_plain(dict(value), room + 1, keep)))
     if kind is set or kind is frozenset:
         elements = sorted((_plain(element, room, keep) for element in value), key=_write)
         return Ext(_SET if kind is set else _FROZENSET, _write(elements))

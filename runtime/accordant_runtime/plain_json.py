@@ -145,7 +145,7 @@ class PlainCodec:
                 return tuple([self.decode(element, v) for v in _array(data)])
             case SetShape(element=element):
                 return frozenset([self.decode(element, v) for v in _array(data)])
-            case ClassShape(ordered=True) if not isinstance(data, list | dict):
+            case ClassShape(ordered=True) if not isinstance(data, list | dict | frozendict):
                 return self._ordered(shape, self.decode(IntShape(), data))
             case ClassShape():
                 return self._record(shape, data)
@@ -175,7 +175,7 @@ class PlainCodec:
         whole = shape.make.__name__
         if isinstance(data, list):
             return shape.make(*self._parts(shape.parts, data))
-        if not isinstance(data, dict):
+        if not isinstance(data, dict | frozendict):
             fields = ", ".join(shape.names)
             raise CodecError(f"{show(data):.200} should be a {whole}: an object with {fields}")
         values = []
@@ -192,7 +192,7 @@ class PlainCodec:
     def _case(self, shape: UnionShape, data: Json) -> Any:
         """Besides its own form, this reads `{"type": "Put", "key": 1}`."""
         forms: list[tuple[Json, Json]] = [(data, {})]
-        if isinstance(data, dict):
+        if isinstance(data, dict | frozendict):
             forms = [*(data.items() if len(data) == 1 else ()), (data.get("type"), data)]
         for label, fields in forms:
             if isinstance(label, str) and (name := find_name(label, shape.names)):
@@ -203,7 +203,11 @@ class PlainCodec:
         )
 
     def _map(self, shape: MapShape, data: Json) -> Any:
-        pairs = [list(pair) for pair in data.items()] if isinstance(data, dict) else _array(data)
+        pairs = (
+            [list(pair) for pair in data.items()]
+            if isinstance(data, dict | frozendict)
+            else _array(data)
+        )
         entries = dict(self._parts((shape.key, shape.value), pair) for pair in pairs)
         if len(entries) != len(pairs):
             raise CodecError(f"{show(data):.200} has a key twice")

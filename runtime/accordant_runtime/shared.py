@@ -86,7 +86,7 @@ def encode_constants(module: Module, values: Mapping[str, Any]) -> dict[str, Jso
     constants, codec, encoded = shared_constants(module), Codec(module), {}
     for name, value in values.items():
         data = codec.encode(value)
-        is_table = constants[name].arguments and isinstance(value, dict)
+        is_table = constants[name].arguments and isinstance(value, dict | frozendict)
         encoded[name] = {"entries": data} if is_table else data
     return encoded
 
@@ -115,7 +115,7 @@ def decode_shared(module: Module, data: Json, *, complete: bool = True) -> dict[
 
 
 def _decode(codec: Codec, constant: SharedConstant, data: Json) -> Any:
-    if constant.arguments and isinstance(data, dict):
+    if constant.arguments and isinstance(data, dict | frozendict):
         match data:
             case {"entries": list(pairs)} if len(data) == 1:
                 return codec.decode(constant.shape(data), pairs)

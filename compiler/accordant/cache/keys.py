@@ -72,7 +72,7 @@ class Keys:
             digests.append((hex(value) if isinstance(value, int) else ascii(value)).encode())
         elif isinstance(value, (set, frozenset)):
             inner = sorted(value, key=lambda item: self._visit(item)[0])
-        elif isinstance(value, dict):
+        elif isinstance(value, dict | frozendict):
             inner = value.items()
         else:
             raise TypeError(f"a cache key cannot contain a {kind.__name__}")

@@ -48,14 +48,14 @@ class _ExactCodec(PlainCodec):
         return value
 
     def _case(self, shape: UnionShape, data: Json) -> Any:
-        label = data.get("type") if isinstance(data, dict) else None
+        label = data.get("type") if isinstance(data, dict | frozendict) else None
         if isinstance(label, str) and (name := find_name(label, shape.names)):
             own = find_name("type", shape.cases[shape.names.index(name)].names)
             data = {name: {key: part for key, part in data.items() if own or key != "type"}}
         return super()._case(shape, data)
 
     def _record(self, shape: ClassShape, data: Json) -> Any:
-        if isinstance(data, dict) and len(data) > len(shape.names):
+        if isinstance(data, dict | frozendict) and len(data) > len(shape.names):
             used = {find_name(name, data) for name in shape.names}
             extra = next(key for key in data if key not in used)
             raise CodecError(f"`{shape.make.__name__}` has no field `{extra:.40}`")

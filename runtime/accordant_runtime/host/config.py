@@ -279,14 +279,14 @@ def _packed(shape: ConstantShape | None, value: object) -> object:
 
 
 def _encoded(codec: Codec, value: object, shape: ConstantShape | None = None) -> Json:
-    if isinstance(shape, MapShape) and isinstance(value, dict):
+    if isinstance(shape, MapShape) and isinstance(value, dict | frozendict):
         pairs = ([_encoded(codec, k), _encoded(codec, v, shape.value)] for k, v in value.items())
         return sorted(pairs, key=json.dumps)
     if isinstance(shape, OptionShape):
         return _encoded(codec, value, shape.content)
     if isinstance(value, list | tuple):
         return [_encoded(codec, part, _part(shape, index)) for index, part in enumerate(value)]
-    return value if isinstance(value, dict) else codec.encode(value)
+    return value if isinstance(value, dict | frozendict) else codec.encode(value)
 
 
 def _part(shape: Shape | None, index: int) -> Shape | None:
@@ -351,13 +351,13 @@ def shared_data(module: Module, given: Mapping[str, object]) -> dict[str, Json]:
         constant = constants.get(name)
         try:
             value = _packed(None if constant is None else constant.shape(value), value)
-            if isinstance(value, dict) and all(type(key) is str for key in value):
+            if isinstance(value, dict | frozendict) and all(type(key) is str for key in value):
                 found[name] = {key: _encoded(codec, part) for key, part in value.items()}
             elif constant is None:
                 found[name] = value  # for `shared_values` to refuse
             elif value is not None:
                 data = _encoded(codec, value, constant.shape(value))
-                mapped = constant.arguments and isinstance(value, dict)
+                mapped = constant.arguments and isinstance(value, dict | frozendict)
                 found[name] = {"entries": data} if mapped else data
         except (CodecError, ValueError) as error:
             raise ConfigError(f"[constants]: the shared constant `{name}`: {error}") from None

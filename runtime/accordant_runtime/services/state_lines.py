@@ -92,9 +92,9 @@ class _Readable(PlainCodec):
                 return [*map(self._payload, value)]
             case set() | frozenset():
                 return sorted(map(self._payload, value), key=_order)
-            case dict() if all(isinstance(key, str) for key in value):
+            case dict() | frozendict() if all(isinstance(key, str) for key in value):
                 return {key: self._payload(part) for key, part in value.items()}
-            case dict():
+            case dict() | frozendict():
                 return self._payload(list(value.items()))
             case Record():
                 return self._payload(vars(value))

@@ -78,12 +78,12 @@ def _check(value: object, depth: int) -> None:
     """Refuse what Python would not read back as it was given."""
     if isinstance(value, int) and abs(value) >= _TOO_LARGE:
         raise UsageError(f"an integer has at most {MOST_DIGITS} digits")
-    if isinstance(value, dict) and not all(isinstance(key, str) for key in value):
+    if isinstance(value, dict | frozendict) and not all(isinstance(key, str) for key in value):
         raise UsageError("a value must be JSON: the keys of an object are strings")
-    if isinstance(value, dict | list | tuple):
+    if isinstance(value, dict | frozendict | list | tuple):
         if not depth:
             raise UsageError(f"a value is nested at most {DEEPEST} deep")
-        for part in value.values() if isinstance(value, dict) else value:
+        for part in value.values() if isinstance(value, dict | frozendict) else value:
             _check(part, depth - 1)
 
 

@@ -145,7 +145,7 @@ def integers_in(value: object) -> Iterator[int]:
     """Yield the integers in a value, at any depth."""
     if type(value) is int:
         yield value
-    elif isinstance(value, dict):
+    elif isinstance(value, dict | frozendict):
         yield from integers_in(list(value.items()))
     elif isinstance(value, tuple | list | set | frozenset):
         for part in value:

@@ -85,7 +85,7 @@ def _remember(instance: Any, names: Collection[str] | None = None) -> None:
         instance._state.accordant_loaded = {
             name: value if isinstance(value, _IMMUTABLE) else deepcopy(value)
             for name, value in values.items()
-            if isinstance(value, (*_IMMUTABLE, list, dict))
+            if isinstance(value, (*_IMMUTABLE, list, dict, frozendict))
         }
 
 
