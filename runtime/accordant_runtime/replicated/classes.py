@@ -21,6 +21,7 @@ _F = TypeVar("_F", bound=Callable[..., Any])
 _C = TypeVar("_C", bound=type)
 _Path: TypeAlias = tuple[Any, ...]
 """Attributes and keys that lead from an instance to a value."""
+_MAPS: Final = dict, frozendict
 _DEEPEST: Final = 4
 """The longest path at which an upgrade is checked."""
 
@@ -116,7 +117,7 @@ class Class:
         kind: Any = type(sample)
         self.kind: type = kind
         self.name = kind.__name__
-        if isinstance(sample, dict | list | set | deque | bytearray):
+        if isinstance(sample, dict | frozendict | list | set | deque | bytearray):
             raise ClassError(f"{self.name} is a container; keep the container in an attribute")
         members = bytecode.members(kind)
         self._slots = shapes.slots_of(kind)
@@ -344,6 +345,8 @@ class Class:
             holder = instance = self.restore(self._new[False], {})
             for key in path[:-1]:
                 holder = _parts(holder)[key]
+            if type(holder) is frozendict:  # whose entries can only be replaced together
+                return is_assigned(path[:-1])
             mark = object()
             if type(holder) is dict:
                 holder[path[-1]] = mark
@@ -358,7 +361,7 @@ class Class:
             """Yield the parts of an initial value that stay initial although they had data."""
             for key in _parts(holder := _at(fresh, path)) if len(path) < _DEEPEST else ():
                 inner = *path, key
-                name = f"{text}[{key!r}]" if type(holder) is dict else f"{text}.{key}"
+                name = f"{text}[{key!r}]" if type(holder) in _MAPS else f"{text}.{key}"
                 had, has = _saved_at(old, inner), _saved_at(new, inner)
                 # pydantic's `__pydantic_fields_set__` and the like are no data.
                 if had in (None, has, _saved_at(unused, inner)) or name.endswith("__"):
@@ -421,9 +424,9 @@ def _reachable(start: object, end: type) -> Iterator[object]:
             yield vars(value)
 
 
-def _parts(value: object) -> dict[Any, Any]:
+def _parts(value: Any) -> Any:
     """Return the items of a dict, or the attributes of an instance."""
-    if type(value) is dict:
+    if type(value) in _MAPS:
         return value
     if type(value) in shapes.ATOMS or isinstance(value, Enum | type):
         return {}

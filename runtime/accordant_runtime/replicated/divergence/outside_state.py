@@ -117,7 +117,7 @@ class Outside:
             return [repr(value), getattr(value, "__length_hint__", int)()]
         if hasattr(kind, "cache_info"):  # a cached method depends on the state; a function may not
             return [value.cache_info().misses] if "." in value.__qualname__ else []
-        if isinstance(value, dict | list | set | deque):
+        if isinstance(value, dict | frozendict | list | set | deque):
             return gc.get_referents(value)
         if self._is_users(kind):
             slots = [getattr(value, name, None) for name in shapes.slots_of(kind)]

@@ -54,7 +54,7 @@ def _is_transparent(kind: type) -> bool:
     except PayloadError:
         return False
     if kind in STANDARD:
-        return kind in (list, dict, set, tuple, frozenset, deque)
+        return kind in (list, dict, set, tuple, frozenset, frozendict, deque)
     generic = hasattr(kind, "__class_getitem__")  # see `Shape.attributes`
     return shape.fill is not None and not (generic or issubclass(kind, msgspec.Struct))
 

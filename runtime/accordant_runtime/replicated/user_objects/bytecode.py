@@ -184,15 +184,15 @@ def all_functions(kind: type) -> list[FunctionType]:
 
 def _indirect(function: FunctionType, classes: list[type]) -> Iterator[FunctionType]:
     """Yield what a function may call through a cache, a partial, a table or `getattr`."""
-    named, values = names(function), [value for value, _ in references(function)]
+    named = names(function)
+    values: list[Any] = [value for value, _ in references(function)]
     texts = (one for code in codes(function.__code__) for one in code.co_consts)
     starts = tuple(one for one in texts if one and type(one) is str and "getattr" in named)
     for kind in classes:
         values += (one for n, one in members(kind).items() if n in named or n.startswith(starts))
     for value in values:
-        table = (
-            value.values() if type(value) is dict else value if type(value) is tuple else [value]
-        )
+        is_map = type(value) in (dict, frozendict)
+        table = value.values() if is_map else value if type(value) is tuple else [value]
         for one in list(table):
             wrapped = getattr(one, "__wrapped__", None) if hasattr(type(one), "cache_info") else one
             yield from functions(one.func if isinstance(one, partial | partialmethod) else wrapped)

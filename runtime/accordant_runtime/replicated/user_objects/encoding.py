@@ -404,11 +404,13 @@ class _Reader:
             return from_bytes(encoded[1])
         if key == _TEXT:
             return encoded[1].decode(errors="surrogatepass")
-        parts = [self._value(place, part, hashed or key == "frozenset") for part in encoded[2:]]
+        given = encoded[2:]
+        keys = len(given) if key == "frozenset" else len(given) // 2 if key == "frozendict" else 0
+        parts = [self._value(place, part, hashed or at < keys) for at, part in enumerate(given)]
         if type(key) is str:
             value = STANDARD[_BY_NAME[key]].make(*parts)
-            if key == "frozenset":
-                self._keyed.append((value, len(parts)))
+            if keys:
+                self._keyed.append((value, keys))
             return value
         kind, title, _ = self._classes[place][key]
         attributes = self._attributes(place, key, encoded[1], hashed)

@@ -22,6 +22,7 @@ from accordant_runtime.replicated.classes import Class, if_harmless, mismatch
 from accordant_runtime.replicated.divergence.audit import Audit
 from accordant_runtime.replicated.divergence.budget import Budget
 from accordant_runtime.replicated.divergence.replay import ADVICE, Replay
+from accordant_runtime.replicated.divergence.state_watch import survey
 from accordant_runtime.replicated.errors import (
     ReplicaError,
     Unavailable,
@@ -140,7 +141,9 @@ class ObjectService(Service[ObjectMachine]):
             for version, class_ in classes.items()
         }
         python = sys.implementation.cache_tag
-        self._report = Report(list(classes), methods=methods, python=python, upgrades=upgrades)
+        self._report = Report(
+            list(classes), methods=methods, python=python, upgrades=upgrades, frozendicts=True
+        )
         self._checked_changes = -1  # so that a node that starts is compared at once
         self._check_at = self._upgrade_at = self._cost = 0.0
         self._proposing = self._admitting = False
@@ -237,6 +240,7 @@ class ObjectService(Service[ObjectMachine]):
             calls, self._incoming, self._scheduled = self._incoming, deque(), False
         offset, taken = self.loop.time() - monotonic(), []
         refusal, payloads = cache(self._refusal), self._reports.need_payloads()
+        older = ", ".join(self._reports.without_frozendicts())
         for call in calls:
             call.deadline += offset
             command = call.commands[0]
@@ -244,6 +248,8 @@ class ObjectService(Service[ObjectMachine]):
                 call.done(refused())
                 continue
             try:
+                if older and call.form and frozendict in survey(encoding.loads(command[3])).kinds:
+                    raise PayloadError(f"upgrade Accordant on {older} to pass a `frozendict`")
                 if payloads and command[0] == INVOKE:
                     command[0] = CALL
                     command[3] = command[3] and encode(encoding.loads(command[3]), keep_order=True)

@@ -33,6 +33,7 @@ class Report(msgspec.Struct, array_like=True):
     asks: bool = False  # for a report in return
     python: str = ""  # digests of code are comparable only within one version of Python
     upgrades: dict[int, bytes] = {}  # by version: a digest of the code that makes its instance
+    frozendicts: bool = False  # whether it can decode them, which releases up to 0.10.0 cannot
 
 
 class Reports:
@@ -72,6 +73,10 @@ class Reports:
             report.methods is None and id in self._others()
             for id, (_, report) in self._last.items()
         )
+
+    def without_frozendicts(self) -> list[str]:
+        """Return the members on which a call with a `frozendict` would fail instead of running."""
+        return [id for id, report in self._recent(inf) if not report.frozendicts]
 
     def all_have(self, version: int) -> bool:
         """Whether all other members are running, with this version of the class."""

@@ -84,9 +84,13 @@ def _items(mapping: Any) -> list[Any]:
     return [*mapping, *mapping.values()]
 
 
-def _fill_mapping(mapping: Any, parts: list[Any]) -> None:
+def _pairs(parts: Sequence[Any]) -> Iterator[tuple[Any, Any]]:
     half = len(parts) // 2
-    for key, part in zip(parts[:half], parts[half:], strict=True):
+    return zip(parts[:half], parts[half:], strict=True)
+
+
+def _fill_mapping(mapping: Any, parts: list[Any]) -> None:
+    for key, part in _pairs(parts):
         mapping[key] = part
 
 
@@ -129,6 +133,7 @@ STANDARD: Final[dict[type, Shape]] = {
     Random: Shape(Random.getstate, Random, lambda new, p: new.setstate(tuple(p)), has_dict=True),
     tuple: Shape(lambda value: value, lambda *parts: parts),
     frozenset: Shape(list, lambda *parts: frozenset(parts)),
+    frozendict: Shape(_items, lambda *parts: frozendict(_pairs(parts))),
     complex: Shape(attrgetter("real", "imag"), complex),
     range: Shape(attrgetter("start", "stop", "step"), range),
     Fraction: Shape(Fraction.as_integer_ratio, Fraction),
