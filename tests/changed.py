@@ -134,7 +134,7 @@ def _affects(path: Path, test: Path) -> bool:
         names.append(path.parent.name)
     alternatives = "|".join(re.escape(name) for name in names if name)
     in_a_path = re.compile(f'["/](?:{alternatives})["/.]')
-    # The plugins in the top conftest.py read only files that decide when a test runs.
+    # The plugins in the top conftest.py name folders, but no test depends on what these hold.
     readers = _files_used(test, with_plugins=False)
     return any(in_a_path.search(_text(file)) for file in readers)
 

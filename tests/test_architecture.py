@@ -120,10 +120,12 @@ def test_the_core_uses_few_names_of_the_searches() -> None:
     assert len(listed) <= 30
 
 
+@pytest.mark.ci
 def test_arrows_run_one_way() -> None:
     wrong = [
         f"{path}:{line} imports {name}: ARCHITECTURE.md does not allow that"
         for path in MODULES
+        if dotted(path) not in PACKAGES  # these only list the public names of their parts
         for own in [room(dotted(path))]
         for line, name in imports(path)
         if name.split(".")[0] in (*PACKAGES, "generated", "tests")
@@ -132,6 +134,7 @@ def test_arrows_run_one_way() -> None:
     assert wrong == []
 
 
+@pytest.mark.ci
 def test_no_modules_import_each_other() -> None:
     """What one module has to say of another's type can stand in a third, below both."""
     needs = {
@@ -150,7 +153,8 @@ def reachable(package: str, without: str = "") -> set[str]:
     pending = list(found)
     while pending:
         name = pending.pop()
-        needed = {name.rpartition(".")[0], *(module(one) for _, one in imports(NAMES[name]))}
+        listed = () if name in PACKAGES else imports(NAMES[name])  # public names, for users
+        needed = {name.rpartition(".")[0], *(module(one) for _, one in listed)}
         needed.discard(without)
         pending += (needed & NAMES.keys()) - found
         found |= needed & NAMES.keys()
@@ -304,6 +308,7 @@ FOREIGN = re.compile(
 """A place on one developer's machine, or where to get packages from: neither is the project's."""
 
 
+@pytest.mark.ci
 def test_no_file_speaks_of_the_machine_it_was_written_on_or_of_two_that_were_merged() -> None:
     found = []
     for path in tracked():

@@ -59,7 +59,7 @@ CLAIMS = {
         "docs/reference/specs/upgrades.md": "console",
     },
     "tests/test_shown_commands.py": {
-        "README.md": "sh=3",
+        "README.md": "sh=2",
         "docs/products/kv.md": "console=1",
     },
     "tests/job_queue/test_running.py": {"docs/products/job-queue.md": "python=1"},

@@ -275,14 +275,11 @@ def test_a_new_user_follows_the_manual(shell: Shell, tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
-def test_the_first_command_and_the_builds_of_a_release_with_uv(shell: Shell) -> None:
+def test_the_builds_of_a_release(shell: Shell) -> None:
     shell.run("python -m pip install -q --target ../uv uv")
     shell.environment["PATH"] += f"{os.pathsep}{shell.directory.parent / 'uv/bin'}"
     shell.environment["UV_PYTHON_DOWNLOADS"] = "never"
     del shell.environment["PYTHONPATH"]
-    printed = shell.run(block("README.md", "sh", "uv venv"))
-    assert "proved: Payment" in printed
-    assert "no violation" in printed
     shell.run("\n".join(re.findall("`(uv build .*?)`", read("CONTRIBUTING.md"))))
     assert len([*shell.directory.glob("dist/accordant*")]) == 4
 

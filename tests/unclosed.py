@@ -3,8 +3,7 @@
 An object that was never closed warns when it is collected, and warnings are errors. The cycle
 collector runs rarely here, so the failure would come by chance, and name an innocent test.
 
-SQLite's connections are tracked, because a pool or a cache can keep one alive far beyond its test,
-and because they warn only from Python 3.13 on.
+SQLite's connections are tracked, because a pool or a cache can keep one alive far beyond its test.
 """
 
 import gc

@@ -2,6 +2,7 @@
 
 import dataclasses
 import inspect
+from importlib import import_module
 
 import accordant
 import accordant_runtime
@@ -50,3 +51,14 @@ def test_the_keywords_and_their_defaults_are_the_declared_options(name):
 
 def test_a_log_is_searched_as_long_as_by_default():
     assert settings.LogSettings.search == ATTEMPTS
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize("package", PAGES)
+def test_public_names_can_be_inspected(package):
+    """That evaluates their annotations."""
+    module = import_module(package)
+    for value in (getattr(module, name) for name in module.__all__):
+        members = vars(value).values() if inspect.isclass(value) else [value]
+        for one in filter(inspect.isfunction, members):
+            assert {*inspect.signature(one).parameters, "return"} >= one.__annotations__.keys()

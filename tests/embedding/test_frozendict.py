@@ -151,4 +151,3 @@ def test_as_the_table_of_a_shared_function():
         return data, read, encode_shared(module, make_cluster(module, shared=given))
 
     assert forms(frozendict) == forms(dict)
-    assert module._canonical(ONE) == module._canonical(OTHER)  # which places a key without an entry

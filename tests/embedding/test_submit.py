@@ -670,8 +670,6 @@ def test_an_error_of_a_sessions_own_flush_is_left_as_it_is(database, table):
 
         def submit():
             node.submit(tally().Add("k"), session)
-            if sqlalchemy.__version__.startswith("2.0."):  # only the ORM's statements flush there
-                session.flush()
 
         with pytest.raises(own, match=table):
             submit()

@@ -13,7 +13,7 @@ from accordant_runtime.mapreduce.tasks import RESULT, output_lines
 JOB = """
 import os, pathlib, sys
 
-# Python 3.14 has such a buffer, and so has any version on a file system with large blocks.
+# Such a buffer, whatever the size of the file system's blocks.
 pathlib.Path.open = lambda path, mode, *_, **options: open(path, mode, 1 << 17, **options)
 
 def code_of(*code):

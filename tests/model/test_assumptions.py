@@ -6,7 +6,7 @@ its entry, or in `HARMLESS`, with a reason. So a new one fails here until it is 
 
 import re
 from importlib.resources import files
-from typing import Literal, get_args, get_origin, get_type_hints
+from typing import Literal, TypeAliasType, get_args, get_origin, get_type_hints
 
 import pytest
 from accordant.model.assumptions import of_model, statements
@@ -224,12 +224,15 @@ def classified():
     return [name for names in (*SHOWN, *HARMLESS.values()) for name in names.split()]
 
 
-def inside(hint):
+def inside(hint, within=()):
     """Yield a type and all types that it is made of."""
     yield hint
-    if get_origin(hint) is not Literal:
+    if isinstance(hint, TypeAliasType):
+        if hint not in within:
+            yield from inside(hint.__value__, (*within, hint))
+    elif get_origin(hint) is not Literal:
         for argument in get_args(hint):
-            yield from inside(argument)
+            yield from inside(argument, within)
 
 
 def is_structure(hint):

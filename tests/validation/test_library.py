@@ -42,7 +42,6 @@ def test_the_fingerprints_are_those_of_the_emitters_texts():
     for text in (*TEXTS, *(text.replace("key=repr", "key=_order") for text in TEXTS)):
         (routine,) = ast.parse(text).body
         found[routine.name].add(fingerprint(routine))
-    found["_canonical"].add("0e98acd9648dda58")  # in modules of 0.10.0, without `frozendict`
     assert found == {name: set(prints) for name, prints in LIBRARY.items()}
 
 

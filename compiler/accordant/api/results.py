@@ -3,6 +3,9 @@
 A result is a view of a document. One from the cache is printed without decoding that.
 """
 
+# Users inspect these classes, and some types of their fields are not imported at run time.
+from __future__ import annotations
+
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from functools import cached_property

@@ -22,7 +22,7 @@ def run(options: argparse.Namespace) -> int:
         if (error.name or "").partition(".")[0] not in ("anyio", "mcp"):
             raise
         raise UsageError(
-            "the MCP server needs the SDK; install it with `pip install 'mcp>=2.4,<3'`"
+            "the MCP server needs the SDK; install it with `pip install 'mcp>=2.4.1,<3'`"
         ) from None
     if named := os.environ.get("ACCORDANT_CACHE"):  # jobs run in the folder
         os.environ["ACCORDANT_CACHE"] = os.path.abspath(named)

@@ -564,7 +564,7 @@ def _mcp_options(commands: argparse._SubParsersAction[Parser]) -> None:
         help="run the MCP server for coding agents",
         description=(
             "Serve commands such as verify, coverage and simulate as tools of the Model Context "
-            "Protocol, over standard input and output. Needs `pip install 'mcp>=2.4,<3'`."
+            "Protocol, over standard input and output. Needs `pip install 'mcp>=2.4.1,<3'`."
         ),
     )
     parser.add_argument(

@@ -10,6 +10,7 @@ from itertools import chain, islice
 from pathlib import Path
 from typing import Any
 
+from accordant_common.introspection import resolved
 from accordant_runtime.codec import CodecError
 from accordant_runtime.constants import require_assumptions
 from accordant_runtime.contract import Module, NodeId, Role, shared_fields
@@ -164,7 +165,7 @@ def _mapper(given: Mapper | str | None) -> Mapper | None:
         raise UsageError(f"--map: cannot load {file}: {located(error)}: {error}") from None
     finally:
         sys.path.remove(folder)
-    function: Mapper | None = names.get(name)
+    function: Mapper | None = resolved(names.get(name))
     if not callable(function):
         own = [k for k, v in names.items() if getattr(v, "__module__", "") == "accordant_map"]
         raise UsageError(

@@ -9,7 +9,9 @@ from contextlib import contextmanager
 from importlib.machinery import SourceFileLoader
 from importlib.util import module_from_spec, spec_from_loader
 from pathlib import Path
-from typing import Any, Final, NamedTuple
+from typing import Any, Final, NamedTuple, cast
+
+from accordant_common import introspection
 
 from accordant_runtime.mapreduce.errors import BadInput, JobFailed
 from accordant_runtime.user_modules import search_user_folders
@@ -42,20 +44,21 @@ def load_job(path: Path, digest: str | None = None, *, combines: bool = False) -
     if digest not in (None, hashlib.sha256(source).hexdigest()):
         raise BadInput(f"the job {path} differs from the one with which the run began")
     loader = SourceFileLoader(_MODULE, str(path))
-    specification = spec_from_loader(_MODULE, loader)
+    specification = spec_from_loader(_MODULE, cast(Any, loader))
     assert specification is not None
     module = sys.modules[_MODULE] = module_from_spec(specification)  # for pickle to find classes
     module.__file__ = str(path)
     search_user_folders(path)
     try:
         exec(loader.source_to_code(source, str(path)), vars(module))
+        defined = {name: getattr(module, name, None) for name in _PARAMETERS}  # also lazily
     except (Exception, SystemExit) as error:
         raise BadInput(f"{users_traceback(error)}cannot load the job {path}") from None
-    combine = vars(module).get("combine") if combines else None
+    combine = defined["combine"] if combines else None
     for name, parameters in _PARAMETERS.items():
         if name == "combine" and combine is None:
             continue
-        if not _accepts(vars(module).get(name), parameters):
+        if not _accepts(defined[name], parameters):
             raise BadInput(f"{path} must have `def {name}({', '.join(parameters)}):`")
     return Job(module.map, module.reduce, combine)
 
@@ -120,7 +123,7 @@ def _accepts(function: object, arguments: tuple[str, ...]) -> bool:
     if not callable(function) or inspect.iscoroutinefunction(function):
         return False
     try:
-        inspect.signature(function).bind(*arguments)
+        introspection.signature(function).bind(*arguments)
     except TypeError:
         return False
     except ValueError:  # a built-in function may have no signature

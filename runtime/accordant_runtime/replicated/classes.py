@@ -11,6 +11,8 @@ from hashlib import sha256
 from inspect import Parameter
 from typing import Any, Final
 
+from accordant_common import introspection
+
 from accordant_runtime.payloads import PayloadError, blank
 from accordant_runtime.replicated import determinism
 from accordant_runtime.replicated.divergence.outside_state import Outside
@@ -87,7 +89,7 @@ def mismatch(parameters: Parameters, positional: int, named: tuple[str, ...]) ->
 
 def _parameters(method: Any) -> Parameters:
     try:
-        found = inspect.signature(method, follow_wrapped=False).parameters.values()
+        found = introspection.signature(method, follow_wrapped=False).parameters.values()
     except TypeError, ValueError:  # written in C
         return ("a", int(Parameter.VAR_POSITIONAL), False), ("k", int(Parameter.VAR_KEYWORD), False)
     return tuple((one.name, int(one.kind), one.default is not one.empty) for one in found)
@@ -105,7 +107,7 @@ class Class:
         if not callable(make):
             raise ClassError(f"pass a class, or a function that returns an instance, not {make!r}")
         try:
-            inspect.signature(make).bind()
+            introspection.signature(make).bind()
         except TypeError as error:
             raise ClassError(
                 f"{make!r}: {error}; pass a function that returns an instance"

@@ -19,6 +19,7 @@ from functools import lru_cache, partial, reduce
 from typing import Any, Final
 
 import structlog
+from accordant_common import introspection
 
 from accordant_runtime import threads
 from accordant_runtime.calls import Values
@@ -383,7 +384,7 @@ class _Threads:
 def _accepts(function: Any, count: int) -> bool:
     """Whether a function can be called with so many arguments."""
     try:
-        inspect.signature(function).bind(*range(count))
+        introspection.signature(function).bind(*range(count))
     except (TypeError, ValueError) as error:
         return isinstance(error, ValueError)  # it has no signature
     return True
@@ -392,7 +393,8 @@ def _accepts(function: Any, count: int) -> bool:
 def _copy_used_by(adapter: object, module: Any) -> Any:
     """Return the copy of a module that an adapter's code imports: its enums equal no other's."""
     for class_ in type(adapter).__mro__:
-        for value in vars(sys.modules.get(class_.__module__, sys)).values():
+        names = vars(sys.modules.get(class_.__module__, sys))
+        for value in map(introspection.resolved, list(names.values())):
             home = sys.modules.get(value.__module__) if isinstance(value, type) else value
             if inspect.ismodule(home) and vars(home).get("SPEC_SHA256") == module.SPEC_SHA256:
                 return home

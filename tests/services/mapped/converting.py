@@ -71,6 +71,5 @@ def check(file, url):
     connection.close()
     asyncio.run(main())
     rows = sql(url, "SELECT * FROM kept ORDER BY 1")
-    note = "6N" if django.VERSION >= (6, 1) else "5N"
-    assert rows == [("a", "%X", 2, "%NEW", "A%B", note), ("old", "%Z", 0, "%OLD", "A%B", note)]
+    assert rows == [("a", "%X", 2, "%NEW", "A%B", "6N"), ("old", "%Z", 0, "%OLD", "A%B", "6N")]
     assert Item.objects.get(id="a").kept == "x"

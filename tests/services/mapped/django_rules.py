@@ -47,8 +47,7 @@ def in_sqlite(values, shop, url):
     )
     django.setup()
 
-    condition = "condition" if django.VERSION >= (5, 1) else "check"
-    digits = models.CheckConstraint(name="digits", **{condition: models.Q(kept__regex="^[0-9]+$")})
+    digits = models.CheckConstraint(name="digits", condition=models.Q(kept__regex="^[0-9]+$"))
     room = model("Room", options={"constraints": [digits]}, kept=models.TextField())
     assert run(values, unchecked(kept=Rows(room)), ("put", "a", "7"), ("get", "a")) == [None, "7"]
     with pytest.raises(CallRefused, match="digits"):

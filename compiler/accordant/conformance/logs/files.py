@@ -1,7 +1,6 @@
 """Log files as records: dictionaries with the place that they came from."""
 
 import codecs
-import inspect
 import json
 import os
 import re
@@ -12,6 +11,7 @@ from itertools import chain, dropwhile, groupby, islice
 from pathlib import Path
 from typing import Any, NamedTuple
 
+from accordant_common import introspection
 from accordant_common.text_files import TextError
 
 from accordant.conformance.logs.rotation import Listing
@@ -70,7 +70,7 @@ class Reader:
         self._wants_path = False
         if mapper is not None:
             with suppress(TypeError, ValueError):  # a built-in function may have no signature
-                parameters = list(inspect.signature(mapper).parameters.values())[1:2]
+                parameters = list(introspection.signature(mapper).parameters.values())[1:2]
                 self._wants_path = any(
                     p.default is p.empty and p.kind <= p.POSITIONAL_OR_KEYWORD for p in parameters
                 )

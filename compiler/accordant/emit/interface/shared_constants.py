@@ -37,8 +37,8 @@ def _apply(
     "_canonical": '''\
 def _canonical(value: object) -> str:
     """Return a text that is the same for equal values, in every process."""
-    if isinstance(value, frozenset | dict | frozendict):
-        parts = value.items() if isinstance(value, dict | frozendict) else value
+    if isinstance(value, frozenset | dict):
+        parts = value.items() if isinstance(value, dict) else value
         return "{" + ",".join(sorted(_canonical(part) for part in parts)) + "}"
     if isinstance(value, tuple):
         return "(" + ",".join(_canonical(part) for part in value) + ")"

@@ -2,6 +2,7 @@
 
 from collections.abc import Sequence
 from dataclasses import dataclass
+from typing import Final
 
 from accordant.inference.atoms.atom import constants
 from accordant.inference.logs.histories import Histories, less, zero_of
@@ -30,14 +31,15 @@ class Family:
     guards: tuple[Term, ...] = ()
 
 
-class Formulas[Log_co: Log]:
+class Formulas[L: Log]:
     """Makes the formulas about one `log`. `epochs` and `indexes` are its sorts.
 
     `variables` are a node, an epoch and two indexes.
     """
 
-    def __init__(self, log: Log_co, histories: Histories) -> None:
-        self.log, self.histories, self.symbols = log, histories, cone(histories.model)
+    def __init__(self, log: L, histories: Histories) -> None:
+        self.log: Final = log
+        self.histories, self.symbols = histories, cone(histories.model)
         self.role, self.epochs, self.indexes = log.node.sort, log.epoch.result, log.indexes
         self.zero, indexes = zero_of(self.model, self.epochs), (Var(x, log.indexes) for x in "ij")
         self.variables = Var("s", self.role), Var("t", self.epochs), *indexes

@@ -11,7 +11,7 @@ jobs:
       - uses: actions/setup-python@v7
         with:
           python-version: "3.15"
-      - run: pip install -r requirements.txt "cvc5>=1.3"
+      - run: pip install -r requirements.txt "cvc5>=1.5"
       - run: accordant verify --recheck $name.accord
       - run: accordant coverage --strict $name.accord
       - run: accordant build --dry-run $name.accord

@@ -620,6 +620,8 @@ class Interpreter(Machine):
 
         def produce() -> None:
             if isinstance(node, ast.DictComp):
+                if node.value is None:  # `{**each for …}`
+                    raise outside(node)
                 operations.put(self, result, self.value(node.key), self.value(node.value))
             else:
                 element = Item(TRUE, self.immutable(self.value(node.elt)))

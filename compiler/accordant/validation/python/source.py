@@ -45,7 +45,7 @@ LIBRARY: Final = {
     "_DurableSets": ("6e412c746560dfe1", "242e8b7450691e2c"),
     "_FrozenMap": ("389b6c07139c7989",),
     "_apply": ("572b3be98ad23165",),
-    "_canonical": ("6d538ed5fac0c895", "0e98acd9648dda58"),
+    "_canonical": ("0e98acd9648dda58",),
     "_changes": ("3203aef0e6033933", "1538692969629d29"),
     "_check_opaque": ("1b866fa762bcce0a",),
     "_order": ("25aac91424bffff4", "ff66bb691e5a11a5"),

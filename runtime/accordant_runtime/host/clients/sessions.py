@@ -10,10 +10,10 @@ The application's own operations are open to them in any case.
 import asyncio
 from collections.abc import Awaitable, Callable, Collection, Mapping
 from dataclasses import dataclass
-from inspect import signature
 from typing import Any, Final
 
 from accordant_common.errors import AccordantError
+from accordant_common.introspection import signature
 
 from accordant_runtime.host.application import HostError, RequestError
 from accordant_runtime.host.config import Address

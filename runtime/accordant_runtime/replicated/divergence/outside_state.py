@@ -14,6 +14,8 @@ from functools import partial
 from types import FunctionType, GeneratorType, ModuleType
 from typing import Any, Final
 
+from accordant_common.introspection import resolved
+
 from accordant_runtime.replicated.divergence.budget import Budget
 from accordant_runtime.replicated.user_objects import bytecode, shapes
 
@@ -142,7 +144,7 @@ def _class_attributes(kind: type) -> dict[str, object]:
 
 
 def _among(scope: Mapping[str, object], names: set[str]) -> dict[str, object]:
-    return {name: scope[name] for name in names & scope.keys()}
+    return {name: resolved(scope[name]) for name in names & scope.keys()}
 
 
 def _variables(function: FunctionType) -> dict[str, object]:

@@ -12,6 +12,8 @@ from hashlib import sha256
 from types import CodeType, FunctionType, MemberDescriptorType, ModuleType
 from typing import Any
 
+from accordant_common.introspection import resolved
+
 
 def members(kind: type) -> dict[str, Any]:
     """Return the attributes of a class and its bases."""
@@ -108,7 +110,7 @@ def references(function: FunctionType) -> Iterator[tuple[object, str]]:
             if operation == "EXTENDED_ARG":
                 continue
             if operation == "LOAD_GLOBAL":
-                value = scope.get(name)
+                value = resolved(scope.get(name))
             elif operation in ("LOAD_ATTR", "LOAD_METHOD", "IMPORT_FROM"):
                 value = _attribute(module if operation == "IMPORT_FROM" else value, name)
             elif operation == "IMPORT_NAME":
@@ -126,7 +128,7 @@ def references(function: FunctionType) -> Iterator[tuple[object, str]]:
 
 def _attribute(owner: object, name: str) -> object:
     if isinstance(owner, ModuleType):
-        return vars(owner).get(name)  # wakes no lazy module
+        return resolved(vars(owner).get(name))  # without the module's `__getattr__`
     return getattr(owner, name, None) if isinstance(owner, type) else None
 
 

@@ -9,6 +9,7 @@ import dataclasses
 import datetime as dt
 import enum
 import sys
+from annotationlib import Format, get_annotations
 from collections import Counter, OrderedDict, defaultdict, deque
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import suppress
@@ -237,9 +238,8 @@ def declared(kind: Any) -> dict[str, Any]:
     fields = payloads.fields_of(kind)
     if fields is None:
         created = bytecode.assigned(kind, only="__init__") - constants.keys()
-        annotated = (name for base in kind.__mro__ for name in getattr(base, "__annotations__", ()))
         fields = dict.fromkeys([*created, *_model_fields(kind)], REQUIRED)
-        constants |= dict.fromkeys(annotated)
+        constants |= dict.fromkeys(_annotated(kind))
     # The default of a pydantic dataclass's field may be only a description of the field.
     fields |= {name: REQUIRED for name, one in fields.items() if type(one).__name__ == "FieldInfo"}
     found = dict.fromkeys([*constants, *bytecode.assigned(kind)], OPTIONAL) | fields
@@ -247,12 +247,16 @@ def declared(kind: Any) -> dict[str, Any]:
     return {name: default for name, default in found.items() if name not in hidden}
 
 
+def _annotated(kind: type) -> list[str]:
+    return [*get_annotations(base, format=Format.FORWARDREF) for base in kind.__mro__]
+
+
 def _model_fields(kind: type) -> list[str]:
     """Return the fields of a class of attrs or pydantic, whose constructors do not show them."""
     members = bytecode.members(kind)
     tables = "__pydantic_fields__", "model_fields", "__fields__"
     found = [name for table in map(members.get, tables) if type(table) is dict for name in table]
-    annotated = {name for base in kind.__mro__ for name in getattr(base, "__annotations__", ())}
+    annotated = _annotated(kind)
     found += (name for name in members.get("__private_attributes__", ()) if name in annotated)
     return found + [field.name for field in members.get("__attrs_attrs__", ())]
 
