@@ -42,7 +42,7 @@ _GROUPS = {
 class _Overview(Parser):
     """The parser of the whole command line, whose help lists the commands in groups."""
 
-    def format_help(self) -> str:
+    def format_help(self, formatter: argparse.HelpFormatter | None = None) -> str:
         """Return the help."""
         (commands,) = (a for a in self._actions if isinstance(a, argparse._SubParsersAction))
         helps = {one.dest: one.help for one in commands._get_subactions()}
