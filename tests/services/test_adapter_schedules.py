@@ -63,7 +63,7 @@ def stock(modules, monkeypatch):
 
 
 @pytest.mark.ci
-@pytest.mark.slow(but=["Missing*"])
+@pytest.mark.slow(but=["Missing*", "NoTransaction-*", "ProcessCache-*"])
 @pytest.mark.parametrize(
     ("name", "kinds"),
     [
