@@ -19,6 +19,7 @@ pytest_plugins = [
     "tests.resume",
     "tests.compile_once",
     "tests.compiled_c",
+    "tests.lazy_patches",
     "tests.unclosed",
 ]
 

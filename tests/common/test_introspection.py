@@ -15,6 +15,8 @@ from generated import job_queue
 CLASSES = """
 from typing import TYPE_CHECKING
 lazy import time
+lazy import deferred.clock
+lazy from deferred.items import Item
 lazy from fractions import Fraction
 lazy from secrets import token_hex
 lazy from not_installed import anything
@@ -29,13 +31,16 @@ class Account:
         return self.total
 
 class Careless:
-    def stamp(self): return time.time(), token_hex(), anything
+    def stamp(self): return time.time(), token_hex(), anything, deferred.clock.now()
 """
 
 
 @pytest.fixture
 def module(tmp_path, monkeypatch):
     """Import a text as a module of the user's."""
+    (tmp_path / "deferred").mkdir()
+    (tmp_path / "deferred/clock.py").write_text("import time\ndef now(): return time.time_ns()")
+    (tmp_path / "deferred/items.py").write_text("class Item: pass")
     monkeypatch.syspath_prepend(tmp_path)
 
     def imported(text):
@@ -43,19 +48,21 @@ def module(tmp_path, monkeypatch):
         return import_module("deferring")
 
     yield imported
-    sys.modules.pop("deferring", None)
+    for name in ("deferring", "deferred", "deferred.clock", "deferred.items"):
+        sys.modules.pop(name, None)
 
 
 @pytest.mark.regression
 def test_a_lazy_import_hides_no_clock_or_randomness(module):
     hazards = Class(module(CLASSES).Careless).hazards()
-    assert {name for _, name, _ in hazards} == {"time.time", "secrets.token_hex"}
+    assert {name for _, name, _ in hazards} == {"time.time", "secrets.token_hex", "time.time_ns"}
 
 
 @pytest.mark.ci
 def test_a_replicated_class_may_defer(module):
     account = module(CLASSES).Account
     assert "limit" in Class(account).declared
+    assert "deferred.items" in sys.modules  # or an `Item` of another node could not be decoded
     replicated.check(account, [("add", 1), ("add", 2)])
 
 

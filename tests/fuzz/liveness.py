@@ -247,7 +247,7 @@ def written(steps: Sequence[str]) -> str:
 
 def drafted(text: str) -> Compiled:
     """Compile a spec whose proof may have steps in a wrong form."""
-    with patch("accordant.model.liveness_rule.reduced"):
+    with patch("accordant.lower.protocol.reduced"):
         return compiled(text)
 
 

@@ -121,6 +121,8 @@ class Class:
         self.name = kind.__name__
         if isinstance(sample, dict | frozendict | list | set | deque | bytearray):
             raise ClassError(f"{self.name} is a container; keep the container in an attribute")
+        for base in kind.__mro__:  # another node's call may bring an instance of a lazy import
+            introspection.globals_of(base)
         members = bytecode.members(kind)
         self._slots = shapes.slots_of(kind)
         self.version, self.previous = members.get("__replicated_version__", (1, None))

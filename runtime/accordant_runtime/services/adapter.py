@@ -393,8 +393,7 @@ def _accepts(function: Any, count: int) -> bool:
 def _copy_used_by(adapter: object, module: Any) -> Any:
     """Return the copy of a module that an adapter's code imports: its enums equal no other's."""
     for class_ in type(adapter).__mro__:
-        names = vars(sys.modules.get(class_.__module__, sys))
-        for value in map(introspection.resolved, list(names.values())):
+        for value in introspection.globals_of(class_):
             home = sys.modules.get(value.__module__) if isinstance(value, type) else value
             if inspect.ismodule(home) and vars(home).get("SPEC_SHA256") == module.SPEC_SHA256:
                 return home

@@ -12,7 +12,7 @@ from hashlib import sha256
 from types import CodeType, FunctionType, MemberDescriptorType, ModuleType
 from typing import Any
 
-from accordant_common.introspection import resolved
+from accordant_common.introspection import attribute_of, resolved
 
 
 def members(kind: type) -> dict[str, Any]:
@@ -128,7 +128,7 @@ def references(function: FunctionType) -> Iterator[tuple[object, str]]:
 
 def _attribute(owner: object, name: str) -> object:
     if isinstance(owner, ModuleType):
-        return resolved(vars(owner).get(name))  # without the module's `__getattr__`
+        return attribute_of(owner, name)
     return getattr(owner, name, None) if isinstance(owner, type) else None
 
 
