@@ -4,15 +4,15 @@ They are no dependencies of ours, so pip does not check them.
 """
 
 import re
-import sys
+from importlib import import_module
 from typing import Final
 
 _OLDEST: Final = {"django": (6, 1), "sqlalchemy": (2, 1)}
 
 
 def require_supported(library: str, error: type[Exception]) -> None:
-    """Raise `error` if a library that the application has imported is too old."""
-    found, (major, minor) = sys.modules[library].__version__, _OLDEST[library]
+    """Raise `error` if the installed version of a library is too old."""
+    found, (major, minor) = import_module(library).__version__, _OLDEST[library]
     if tuple(map(int, re.findall(r"\d+", found)[:2])) < (major, minor):
         raise error(
             f"{library} {found} is too old for Accordant; "

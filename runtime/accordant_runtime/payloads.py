@@ -29,6 +29,7 @@ from uuid import UUID
 
 import msgspec
 from accordant_common.errors import AccordantError
+from accordant_common.introspection import resolved
 from msgspec.msgpack import Ext
 
 from accordant_runtime.integers import PACKED, from_bytes, to_bytes
@@ -39,6 +40,12 @@ PREFIX: Final = b"\xc1\xffpayld\x01"
 DEEPEST: Final = 64
 """How deeply a payload may be nested."""
 
+_NOT_THE_USERS: Final = {
+    "accordant",
+    "accordant_runtime",
+    "accordant_common",
+    *sys.stdlib_module_names,
+}
 _PLAIN_DEPTH: Final = 32  # as in wire/values.py
 _TUPLE, _SET, _FROZENSET, _DICT, _INTEGER, _INSTANCE, _MEMBER = range(1, 8)
 _FROZENDICT: Final = 15  # which wraps a dict
@@ -194,21 +201,26 @@ def _default(value: object, factory: Any) -> object:
 
 def _imported(name: str) -> Iterator[type]:
     """Yield the classes of that name in imported modules, except Python's and Accordant's."""
-    path = name.split(".")
-    for place, module in list(sys.modules.items()):
-        if not issubclass(type(module), ModuleType):
-            continue
-        found = object.__getattribute__(module, "__dict__").get(path[0])  # wakes no lazy module
-        for part in path[1:]:
+    first, *inner = name.split(".")
+    for entry in list(_entries(first).values()):
+        resolved(entry)  # a lazy import of that name counts
+    for place, found in _entries(first).items():
+        for part in inner:
             found = vars(found).get(part) if issubclass(type(found), type) else None
         if issubclass(type(found), type) and (found.__module__, found.__qualname__) == (
             place,
             name,
         ):
-            package = place.partition(".")[0]
-            ours = package in ("accordant", "accordant_runtime", "accordant_common")
-            if not ours and package not in sys.stdlib_module_names:
-                yield found
+            yield found
+
+
+def _entries(name: str) -> dict[str, Any]:
+    """Return what each of the user's modules has under a name, without waking a lazy module."""
+    return {
+        place: object.__getattribute__(module, "__dict__").get(name)
+        for place, module in list(sys.modules.items())
+        if issubclass(type(module), ModuleType) and place.partition(".")[0] not in _NOT_THE_USERS
+    }
 
 
 def _find(name: str, fits: Callable[[Any, Mapping[str, Any]], bool]) -> Any:

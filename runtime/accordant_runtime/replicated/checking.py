@@ -5,7 +5,6 @@ class once, and forks for every run, so that no run sees what another has left i
 """
 
 import gc
-import inspect
 import os
 import pickle
 import subprocess
@@ -13,6 +12,7 @@ import sys
 import time
 import traceback
 import warnings
+from annotationlib import Format, ForwardRef
 from collections.abc import Callable, Collection, Iterable, Sequence
 from contextlib import ExitStack, suppress
 from dataclasses import dataclass, field
@@ -20,9 +20,22 @@ from functools import cache
 from importlib import import_module
 from importlib.util import module_from_spec, spec_from_file_location
 from random import Random
-from typing import IO, Any, Final, get_type_hints
+from types import UnionType
+from typing import (
+    IO,
+    Annotated,
+    Any,
+    Final,
+    NewType,
+    TypeAliasType,
+    TypeVar,
+    get_args,
+    get_origin,
+    get_type_hints,
+)
 from unittest import mock
 
+from accordant_common.introspection import signature
 from accordant_common.processes import pipe_for_answers, python
 
 from accordant_runtime.payloads import PayloadError
@@ -191,16 +204,31 @@ def _search(comparison: _Comparison, class_: Class, calls: Any, examples: int) -
     # Few values, so that later calls meet the keys of earlier ones.
     few = {int: st.integers(0, 5), str: st.sampled_from("abcdef")}
 
+    def values_of(hint: Any) -> Any:
+        match hint:
+            case ForwardRef(__forward_arg__=text):
+                raise NameError(f"`{text}` is not defined at run time")
+            case TypeAliasType(__value__=inner) | NewType(__supertype__=inner):
+                return values_of(inner)
+            case TypeVar(__bound__=bound, __constraints__=choices):
+                return st.one_of([*map(values_of, choices or [bound or Any])])
+        origin, arguments = get_origin(hint) or hint, get_args(hint)
+        if origin is Annotated:
+            return values_of(arguments[0])
+        if origin is UnionType:
+            return st.one_of([*map(values_of, arguments)])
+        if origin is frozendict:
+            return st.dictionaries(*map(values_of, arguments or (str, Any))).map(frozendict)
+        if hint in (Any, object):
+            return st.one_of(*few.values())
+        return few[hint] if hint in few else st.from_type(hint)
+
     def drawn(name: str) -> Any:
         method, positional, named = getattr(class_.make(), name), [], {}
         try:
-            hints = get_type_hints(method)
-            for one in inspect.signature(method).parameters.values():
-                hint = hints.get(one.name, Any)
-                if hint in (Any, object):
-                    values = st.one_of(*few.values())
-                else:
-                    values = few[hint] if hint in few else st.from_type(hint)
+            hints = get_type_hints(method, format=Format.FORWARDREF)
+            for one in signature(method).parameters.values():
+                values = values_of(hints.get(one.name, Any))
                 values.validate()
                 if one.kind is one.KEYWORD_ONLY:
                     named[one.name] = values

@@ -27,7 +27,7 @@ _MODULES: Final = {
 }
 """Each has a `connect` and a `read` as below. They are imported on use."""
 
-_EXTRAS: Final = {"psycopg": "postgresql", "boto3": "s3", "botocore": "s3"}
+_REQUIREMENTS: Final = {"psycopg": "psycopg[binary]", "boto3": "boto3", "botocore": "boto3"}
 _FORMS: Final = (
     "sqlite:///FILE, postgresql://USER@HOST/DATABASE, file:DIRECTORY, s3://BUCKET/PREFIX, "
     "raft:CLUSTER_FILE, tables:MODULE:NAME or python:MODULE:FACTORY"
@@ -113,9 +113,8 @@ def _module(declaration: Declaration, place: object) -> ModuleType:
     try:
         return import_module(name)
     except ModuleNotFoundError as error:
-        if (extra := _EXTRAS.get(error.name or "")) is None:
+        if (needed := _REQUIREMENTS.get(error.name or "")) is None:
             raise
         raise ServiceError(
-            f"{declaration.name} needs the package {error.name}; install Accordant with its extra "
-            f"`{extra}`, as in `pip install '.[{extra}]'`"
+            f"{declaration.name} needs the package {error.name}; run `pip install '{needed}'`"
         ) from None

@@ -2,6 +2,8 @@
 
 from typing import Any, Final, Literal, Self, get_args
 
+from accordant_runtime.libraries import require_supported
+from accordant_runtime.services.connection import ServiceError
 lazy from accordant_runtime.load import ModuleLike, load
 lazy from accordant_runtime.services.declaration import Declaration
 lazy from accordant_runtime.services.mapping.own_models import declare
@@ -41,6 +43,7 @@ class Tables:
             raise ValueError(f"{loaded.PROTOCOL} has no service {service!r}; it has {known}")
         if not isinstance(owner, str) and not hasattr(owner, "create_all"):
             raise TypeError("give `add_models` the label of a Django app, or a `MetaData`")
+        require_supported("django" if isinstance(owner, str) else "sqlalchemy", ServiceError)
         declaration = Reading(loaded, service).provisional
         self._migrated |= declare(declaration, self.variables, owner)
         guard_writes(declaration, self)
