@@ -324,19 +324,20 @@ def test_no_file_speaks_of_the_machine_it_was_written_on_or_of_two_that_were_mer
     assert found == []
 
 
-@cache
-def tree_of(path: Path) -> ast.Module:
-    return ast.parse((ROOT / path).read_text("utf-8"))
+def trees_with(text: str) -> Iterator[tuple[Path, ast.Module]]:
+    for path in MODULES:
+        if text in (source := (ROOT / path).read_text("utf-8")):
+            yield path, ast.parse(source)
 
 
 @pytest.mark.ci
 def test_no_field_has_the_type_of_a_lazy_import() -> None:
     """`dataclass`, `Struct` and their like evaluate the annotations, and so would import it."""
     found = []
-    for path in MODULES:
-        imported = (one for one in tree_of(path).body if getattr(one, "is_lazy", False))
+    for path, tree in trees_with("\nlazy "):
+        imported = (one for one in tree.body if getattr(one, "is_lazy", False))
         lazy = {alias.asname or alias.name for one in imported for alias in one.names}
-        classes = (one for one in tree_of(path).body if isinstance(one, ast.ClassDef))
+        classes = (one for one in tree.body if isinstance(one, ast.ClassDef))
         members = (m for one in classes if one.bases or one.decorator_list for m in one.body)
         for field in (one for one in members if isinstance(one, ast.AnnAssign)):
             if lazy & {one.id for one in ast.walk(field.annotation) if isinstance(one, ast.Name)}:
@@ -348,10 +349,12 @@ def test_no_field_has_the_type_of_a_lazy_import() -> None:
 def test_get_args_sees_all_members_of_a_union() -> None:
     """Of an alias that a `type` statement defines, it returns none, without an error."""
     checked = 0
-    for path in (path for path in MODULES if "get_args(" in (ROOT / path).read_text("utf-8")):
+    for path, tree in trees_with("get_args("):
         names = vars(import_module(dotted(path)))
-        for node in ast.walk(tree_of(path)):
+        for node in ast.walk(tree):
             if isinstance(node, ast.Call) and ast.unparse(node.func) == "get_args":
+                if ast.unparse(node.args[0]).partition(".")[0] not in names:
+                    continue  # a local variable, with a user's annotation
                 members = eval(ast.unparse(node), names)
                 assert members, f"{path}:{node.lineno}"
                 assert TypeAliasType not in map(type, members), f"{path}:{node.lineno}"

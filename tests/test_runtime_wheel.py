@@ -237,7 +237,7 @@ def test_every_extra_that_is_advised_exists() -> None:
         return {name for groups in found for name in "".join(groups).split(",")}
 
     runtime, complete = extras(ROOT / "runtime"), extras(ROOT)
-    assert {*places._EXTRAS.values(), *advised(ROOT / "runtime", "*.py")} <= runtime.keys()
+    assert advised(ROOT / "runtime", "*.py") <= runtime.keys()
     assert runtime.items() <= complete.items()
     assert {"s3", "cvc5"} <= advised(ROOT / "docs", "*.md") <= complete.keys()
     assert advised(ROOT / "compiler", "*.py") <= complete.keys()

@@ -25,7 +25,8 @@ def specs(pytester: pytest.Pytester) -> pytest.Pytester:
 
 
 def run(pytester: pytest.Pytester, *arguments: str) -> tuple[int, str]:
-    result = pytester.runpytest_inprocess("-p", "no:cacheprovider", *arguments)
+    # Otherwise pytest warns of the plugins that this process has imported without rewriting them.
+    result = pytester.runpytest_inprocess("-p", "no:cacheprovider", "--assert=plain", *arguments)
     return result.ret, result.stdout.str() + result.stderr.str()
 
 
