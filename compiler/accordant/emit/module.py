@@ -129,7 +129,7 @@ def emit(
     words = set(_WORD.findall(cautious))
     unused = RARE_BUILTINS - words
     module = text(RARE_BUILTINS & words) if any(f"{n}_" in words for n in unused) else cautious
-    return format_string("module.py", module, FormatOptions("py311", WIDTH))
+    return format_string("module.py", module, FormatOptions("py315", WIDTH))
 
 
 class ModuleWriter:

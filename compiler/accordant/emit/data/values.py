@@ -59,7 +59,7 @@ def _defined(condition: _Callable[[], bool]) -> bool:
     """Evaluate a condition of a formula: it is false if an operand is undefined."""
     try:
         return condition()
-    except (IndexError, ZeroDivisionError):
+    except IndexError, ZeroDivisionError:
         return False
 ''',
     "_list": '''\
