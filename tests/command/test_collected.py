@@ -69,7 +69,6 @@ def test_only_an_undecided_liveness_claim_can_be_left_open(specs: pytest.Pyteste
     assert run(specs, "--accordant", "forgetful.accord")[0] == 1
 
 
-@pytest.mark.slow
 def test_who_does_not_ask_loads_nothing(work: Path) -> None:
     (work / "test_loaded.py").write_text(
         "import sys\n"

@@ -15,21 +15,22 @@ depends on which it is. Where a test is a coroutine itself, `async with Cluster(
 this.
 
 Every pytest of whoever has installed this loads the module, so what takes long to import is
-imported when it is used.
+imported when it is used. A `lazy` import would not do, since pytest reads every name of a plugin.
 """
+
+from __future__ import annotations  # pytest also inspects the signatures of hooks
 
 from collections.abc import Awaitable, Callable
 from functools import partial
 from pathlib import Path
-from typing import Any, Protocol
+from typing import TYPE_CHECKING, Any, Protocol
 
 import pytest
-lazy from accordant_runtime.load import ModuleLike
 
-lazy from accordant.api.functions import check_adapter
-lazy from accordant.pytest_plugin.collection import SpecFile
-lazy from accordant.pytest_plugin.played import run_model_based_test
-lazy from accordant.pytest_plugin.runners import run_on_processes, run_on_simulator
+if TYPE_CHECKING:
+    from accordant_runtime.load import ModuleLike
+
+    from accordant.pytest_plugin.collection import SpecFile
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -48,6 +49,8 @@ def pytest_collect_file(file_path: Path, parent: pytest.Collector) -> SpecFile |
     """Return the tests of a spec, if they are asked for."""
     if file_path.suffix != ".accord" or not parent.config.getoption("--accordant"):
         return None
+    from accordant.pytest_plugin.collection import SpecFile
+
     return SpecFile.from_parent(parent, path=file_path)
 
 
@@ -75,24 +78,31 @@ class Runner(Protocol):
 @pytest.fixture
 def accordant_cluster(tmp_path: Path) -> Runner:
     """Run a body on a cluster of processes; what they leave is under the test's `tmp_path`."""
+    from accordant.pytest_plugin.runners import run_on_processes
+
     return partial(run_on_processes, tmp_path / "cluster")
 
 
 @pytest.fixture
 def accordant_simulator() -> Runner:
     """Run a body on the simulator; with `seed` in the options, another run."""
+    from accordant.pytest_plugin.runners import run_on_simulator
+
     return run_on_simulator
 
 
 @pytest.fixture
 def accordant_play(tmp_path: Path) -> Callable[..., Any]:
     """Test your own code against a spec: `accordant_play(module, {"Role": code}, **options)`."""
+    from accordant.pytest_plugin.played import run_model_based_test
+
     return partial(run_model_based_test, tmp_path)
 
 
 @pytest.fixture
 def accordant_adapter() -> Callable[..., Any]:
     """Test an adapter: `accordant_adapter(module, "Service", factory, **options)`."""
+    from accordant.api.functions import check_adapter
 
     def check(*arguments: Any, **options: Any) -> Any:
         if not (result := check_adapter(*arguments, **options)).ok:
