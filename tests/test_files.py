@@ -74,7 +74,7 @@ def test_macos_flushes_the_drive_and_falls_back_to_fsync(monkeypatch: pytest.Mon
     fcntl = SimpleNamespace(F_FULLFSYNC="full", fcntl=lambda _, command: calls.append(command))
     with monkeypatch.context() as patch:
         patch.setattr(sys, "platform", "darwin")
-        patch.setitem(sys.modules, "fcntl", fcntl)
+        patch.setattr(files, "fcntl", fcntl)
         patch.setattr(os, "fsync", lambda _: calls.append("fsync"))
         files.sync(0)
         fcntl.fcntl = disk_full

@@ -25,8 +25,8 @@ def specs(pytester: pytest.Pytester) -> pytest.Pytester:
 
 
 def run(pytester: pytest.Pytester, *arguments: str) -> tuple[int, str]:
-    # Otherwise pytest warns of the plugins that this process has imported without rewriting them.
-    result = pytester.runpytest_inprocess("-p", "no:cacheprovider", "--assert=plain", *arguments)
+    # A run in this process would unload the modules that it imports, which lazy imports keep.
+    result = pytester.runpytest_subprocess("-p", "no:cacheprovider", *arguments)
     return result.ret, result.stdout.str() + result.stderr.str()
 
 

@@ -184,7 +184,7 @@ _OTHERS = [
             [b"AUTH", b"x"],
             [b"AUTH"],
             [b"COMMAND", b"GETKEYS", b"MSET", b"a", b"1", b"b", b"2"],
-            [b"COMMAND", b"GETKEYS", b"GET"],
+            [b"COMMAND", b"GETKEYS", b"GET", b"a", b"b"],  # without a key, Redis 7 and 8 differ
             [b"COMMAND", b"GETKEYS", b"ECHO", b"x"],
             [b"COMMAND", b"GETKEYS", b"WATCH", b"a", b"b"],
             [b"HELLO", b"4"],

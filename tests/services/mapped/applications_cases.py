@@ -1,6 +1,7 @@
 """Ordinary `TestCase`s of the operations on django-hordak and django-oauth-toolkit."""
 
 import json
+from urllib.parse import urlencode
 
 from django.db import transaction
 from django.test import RequestFactory, TestCase
@@ -45,7 +46,9 @@ class Rotations(TestCase):
         """Return the answer of the package's own endpoint."""
         data = {"grant_type": "refresh_token", "refresh_token": token}
         data["client_id"] = self.application.client_id
-        return json.loads(TokenView.as_view()(RequestFactory().post("/token", data)).content)
+        form = "application/x-www-form-urlencoded"
+        request = RequestFactory().post("/token", urlencode(data), form)
+        return json.loads(TokenView.as_view()(request).content)
 
     def test_a_token_is_rotated_once(self):
         new = RefreshToken.objects.get(pk=rotate(self.old.pk))
