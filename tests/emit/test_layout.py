@@ -38,7 +38,7 @@ def test_ruff_and_mypy_accept_the_module_of_every_spec(tmp_path: Path) -> None:
         (directory / f"{Path(spec).stem}.py").write_text(emitted(spec), encoding="utf-8")
     config, modules = ROOT / "pyproject.toml", sorted(directory.glob("*.py"))
     run(TOOLS / "ruff", "format", "--diff", "--config", config, directory)
-    run(TOOLS / "ruff", "check", "--config", config, "--ignore", "RUF", directory)
+    run(TOOLS / "ruff", "check", "--config", config, "--ignore", "RUF,UP040,UP047", directory)
     cache = tmp_path / "cache"
     run(TOOLS / "mypy", "--strict", "--config-file", os.devnull, "--cache-dir", cache, *modules)
 

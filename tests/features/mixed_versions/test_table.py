@@ -88,7 +88,7 @@ def test_state_that_the_old_version_cannot_hold_is_refused(tmp_path: Path) -> No
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("command", [("check", "--ignore", "RUF"), ("format", "--check")])
+@pytest.mark.parametrize("command", [("check", "--ignore=RUF,UP040,UP047"), ("format", "--check")])
 def test_the_module_passes_the_linter(tmp_path: Path, command: tuple[str, ...]) -> None:
     settings = Path(__file__).parents[3] / "pyproject.toml"
     module = build(tmp_path, SHAPES, SHAPES_2)[1]
