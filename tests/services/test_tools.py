@@ -113,7 +113,7 @@ def test_a_bucket_is_declared_in_the_library() -> None:
 @pytest.mark.slow
 def test_every_name_can_be_changed() -> None:
     Path("spec.accord").write_text(SPEC)
-    test_names.test_a_spec_means_the_same_with_all_its_names_changed(Path("spec.accord"))
+    test_names.test_a_spec_means_the_same_with_all_its_names_changed(str(Path.cwd() / "spec"))
 
 
 @pytest.mark.parametrize(
