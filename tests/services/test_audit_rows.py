@@ -70,18 +70,16 @@ def test_a_row_without_a_key_is_not_skipped_in_silence(url, tmp_path):
 
 
 @pytest.mark.regression
-def test_a_sum_does_not_begin_on_rows_without_a_key(url):
-    table = ledger(url, "(NULL, 'ann', -5)")
+def test_a_sum_does_not_begin_if_rows_may_lack_a_key(url):
+    table = ledger(url)
     service = service_in(built(SUMMING))
-    tables = unchecked(url, entries=Rows(table, key="ref"))
-    with pytest.raises(ServiceError, match=KEYLESS):
-        together(tables, service=service)
-    together(unchecked(url, entries=Rows(table, key="ref", skip_null_keys=True)), service=service)
-
-    with pytest.raises(ServiceError, match=KEYLESS):
-        together(tables, service=service)
-    sql(url, "UPDATE entries SET ref = 'found' WHERE ref IS NULL")
+    with pytest.raises(ServiceError, match=r"NULL in ref; make that NOT NULL.*skip_null_keys=True"):
+        together(unchecked(url, entries=Rows(table, key="ref")), service=service)
+    tables = unchecked(url, entries=Rows(table, key="ref", skip_null_keys=True))
     assert together(tables, ("post", "s", "ann", 1), service=service) == [None]
+    sql(url, "INSERT INTO entries VALUES (NULL, 'ann', -5)")
+    assert together(tables, ("post", "t", "ann", -6), service=service) == [None]
+    assert sql(url, "SELECT count(*) FROM entries") == [(4,)]
 
 
 @pytest.mark.parametrize(

@@ -2,7 +2,7 @@
 
 import pytest
 import sqlalchemy as sa
-from accordant_runtime import Rows, ServiceError, Tables, operations
+from accordant_runtime import Rows, Tables, operations
 from sqlalchemy.orm import DeclarativeBase, Mapped, Session, mapped_column, relationship
 
 from tests.services import test_mapping
@@ -40,7 +40,7 @@ def test_a_write_of_another_table_changes_no_mapped_row(url):
 
     class Box(Seat):
         __tablename__ = "boxes"
-        name: Mapped[str] = mapped_column(sa.ForeignKey(Seat.name), primary_key=True)
+        name = mapped_column(sa.ForeignKey(Seat.name, ondelete="CASCADE"), primary_key=True)
 
     class User(Base):
         __tablename__ = "users"
@@ -84,7 +84,7 @@ def test_a_write_of_another_table_changes_no_mapped_row(url):
             lambda: session.execute(sa.update(User).filter_by(name="ann").values(name="amy")),
             lambda: session.execute(sa.update(Box), [{"name": "a", "taken": False}]),
         ):
-            with pytest.raises(ServiceError, match="others_may"):
+            with pytest.raises(sa.exc.IntegrityError, match="others_may"):
                 write()
             session.rollback()
         delete(2)

@@ -274,8 +274,8 @@ def test_the_orm_changes_no_mapped_row_unless_the_mapping_says_so(file, others_m
                 write()
                 assert not session.scalar(sa.select(theatre.Seat.is_taken).filter_by(name="a"))
             else:
-                word = "delete" if name == "delete" else "update"
-                with pytest.raises(ServiceError, match=rf'others_may=\["{word}"\]'):
+                word = "delete" if name in ("delete", "replace") else "update"
+                with pytest.raises(sa.exc.IntegrityError, match=rf'others_may=\["{word}"\]'):
                     commit(write)
             session.rollback()
     assert not theatre.store.book("u", "a", "bob")
@@ -296,8 +296,10 @@ def test_stale_objects_undo_no_call(file):
     theatre.store.cancel("t")
     with Session(theatre.engine) as session, session.begin():
         session.merge(theatre.Seat(name="a", label="window"))
-        with pytest.raises(ServiceError, match="has been deleted"):
-            session.merge(ticket)
+    with Session(theatre.engine) as session:
+        session.merge(ticket)
+        with pytest.raises(sa.exc.IntegrityError, match="only operations may create"):
+            session.commit()
     assert sql(file, "SELECT * FROM seats") == [("a", "window", True)]
     assert sql(file, "SELECT * FROM tickets") == []
 
@@ -539,28 +541,11 @@ def test_a_trigger_that_writes_a_mapped_table_is_refused_also_later(url):
     assert theatre.store.top_up("p", "ann", 5)
     add_trigger(url, DEBIT)
     for store in theatre.store, Theatre(url).store:
-        with pytest.raises(ServiceError, match=r"Drop them.*accept=\['debit'\]"):
+        with pytest.raises(CallRefused, match=r"guests\.credit, so only operations"):
             store.book("t", "a", "ann")
     sql(url, "DROP TRIGGER debit" + ("" if url.startswith("sqlite") else " ON tickets"))
     assert theatre.store.book("t", "a", "ann")
     assert sql(url, "SELECT credit FROM guests") == [(5,)]
-
-
-@pytest.mark.regression
-def test_a_trigger_of_an_unmapped_table_is_refused_too(url):
-    theatre = Theatre(url)
-    sql(url, "CREATE TABLE members (name text)")
-    add_trigger(url, "INSERT INTO guests VALUES (NEW.name, 0);", "members")
-    with pytest.raises(ServiceError, match=r"write .*guests. Drop them.*accept=\['debit'\]"):
-        theatre.store.top_up("p", "ann", 5)
-    assert Theatre(url, credit={"accept": ["debit"]}).store.top_up("p", "ann", 5)
-
-
-def test_an_accepted_trigger_runs(url):
-    theatre = Theatre(url, tickets={"accept": ["debit"]})
-    add_trigger(url, "UPDATE seats SET label = NEW.guest WHERE name = NEW.seat;")
-    assert theatre.store.book("t", "a", "ann")
-    assert sql(url, "SELECT label FROM seats") == [("ann",)]
 
 
 @pytest.mark.regression
@@ -604,8 +589,8 @@ def test_a_restore_is_noticed_but_no_rollback_is_taken_for_one(url):
     names = [OWN, f"{OWN}__paid", "guests"]
     sql(url, *(f"CREATE TABLE old_{name} AS SELECT * FROM {name}" for name in names))
     assert theatre.store.top_up("q", "ann", 1)
-    for name in names:
-        sql(url, f"DELETE FROM {name}", f"INSERT INTO {name} SELECT * FROM old_{name}")
+    sql(url, *(f"DELETE FROM {name}" for name in names))
+    sql(url, *(f"INSERT INTO {name} SELECT * FROM old_{name}" for name in reversed(names)))
     with pytest.raises(ServiceError, match="as after a restore"):
         theatre.store.top_up("q", "ann", 1)
     assert Theatre(url).store.top_up("q", "ann", 1)

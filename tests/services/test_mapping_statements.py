@@ -3,6 +3,7 @@
 import asyncio
 import itertools
 from decimal import Decimal
+from functools import partial
 
 import pytest
 import sqlalchemy as sa
@@ -256,37 +257,34 @@ JOBS = """\
 protocol Jobs
 opaque Key
 record Job(tries: int, due: int)
-request Go(key: Key)
 service Store:
     jobs: map Key to option Job
-    operation put(key: Key):
-        jobs[key] := some Job(0, 0)
-    operation offer(key: Key, n: int): bool:
-        if n < 0 or key in jobs: return false
-        jobs[key] := some Job(0, n)
-        return true
-    operation reset(key: Key):
+    public operation reset(key: Key):
         if key in jobs: jobs[key] := some Job(0, 0)
-    operation retry(key: Key):
+    public operation retry(key: Key):
         if jobs[key] is some job: jobs[key] := some Job(job.tries + 1, 0)
-    operation drop(key: Key):
+    public operation drop(key: Key):
         jobs[key] := none
-role Front:
-    async on request Go(key) by key:
-        await Store.put(key)
-        await Store.offer(key, 1)
-        await Store.reset(key)
-        await Store.retry(key)
-        await Store.drop(key)
 """
 
 
+@pytest.mark.regression
 @pytest.mark.ci
-def test_operations_that_insert_under_a_numbered_key_are_named_at_the_start(sqlite):
-    columns = (sa.Column(name, sa.Integer, nullable=False) for name in ("tries", "due"))
-    table = created(engine_for(sqlite), *columns, key=sa.Integer)
-    log = []
-    together(unchecked(sqlite, jobs=Rows(table)), log=log, service=service_in(built(JOBS)))
-    named = [one for one in log if one["event"] == "operation cannot create its rows"]
-    assert [one["operation"] for one in named] == ["Store.offer", "Store.put"]
-    assert "the database numbers items.id" in named[0]["reason"]
+@pytest.mark.parametrize("creating", ["put", "offer", "draw", None])
+def test_an_operation_that_cannot_create_its_row_is_refused_at_the_start(sqlite, creating):
+    bodies = {
+        "put": "jobs[key] := some Job(0, 0)",
+        "offer": "if key in jobs: return\n        jobs[key] := some Job(0, 0)",
+        "draw": "let id = fresh Key\n        if key in jobs: jobs[id] := some Job(0, 0)",
+    }
+    text = JOBS
+    if creating:
+        text += f"    public operation {creating}(key: Key):\n        {bodies[creating]}\n"
+    columns = (sa.Column(name, sa.Integer, nullable=False) for name in ("tries", "due", "owner"))
+    table = created(engine_for(sqlite), *columns)
+    start = partial(together, service=service_in(built(text)))
+    if creating:
+        advice = f"`{creating}` adds to `jobs`, but a new row needs a value for items.owner"
+        with pytest.raises(ServiceError, match=advice):
+            start(unchecked(sqlite, jobs=Rows(table)))
+    assert start(unchecked(sqlite, jobs=Rows(table, others_may=["insert"] * bool(creating)))) == []

@@ -1,8 +1,10 @@
 """Ordinary use of Django beside the operations of theatre.accord, with the default settings."""
 
 import asyncio
+import json
 import sys
 import time
+from contextlib import contextmanager
 from dataclasses import replace
 from functools import partial
 from importlib import import_module
@@ -14,7 +16,7 @@ from accordant_runtime import CallRefused, RequestError, ServiceError, Tables, o
 from django.apps import apps
 from django.conf import settings
 from django.core.management import call_command
-from django.db import DatabaseError, connection, transaction
+from django.db import DatabaseError, IntegrityError, connection, transaction
 from django.db.models import F, signals
 from django.forms import modelform_factory
 from django.test import Client
@@ -66,9 +68,9 @@ tables.add_models({file!r}, "Store", "shop")
 URLS = """\
 from django.contrib import admin
 from django.urls import path
-from shop.models import Seat
+from shop.models import Seat, Ticket
 
-admin.site.register(Seat)
+admin.site.register([Seat, Ticket])
 urlpatterns = [path("admin/", admin.site.urls)]
 """
 
@@ -114,7 +116,13 @@ def main(url, folder):
     nodes(shop, module)
 
 
+@contextmanager
 def refused(advice="others_may"):
+    with pytest.raises(IntegrityError, match=advice), transaction.atomic():
+        yield
+
+
+def stopped(advice):
     return pytest.raises(ServiceError, match=advice)
 
 
@@ -135,13 +143,13 @@ def stale_objects(shop, store):
     loaded.taken = False
     with refused():
         loaded.save()
-    with refused():
+    with pytest.raises(IntegrityError):
         asyncio.run(loaded.asave())
     with refused():
         shop.Seat(pk=loaded.pk, name="a").save()
     ticket = shop.Ticket.objects.get()
     store.cancel("t")
-    with refused("has been deleted"):
+    with refused("create a row"):
         ticket.save()
     assert not shop.Ticket.objects.exists()
     assert not store.book("u", "a", "bob")
@@ -156,7 +164,7 @@ def origins(shop, store):
     seats = shop.Seat.objects
     assert store.top_up("p", "ann", 1)
     for others_may in ["update"], []:
-        mapping(shop, taken={"others_may": others_may})
+        store = mapping(shop, taken={"others_may": others_may})
         deferred, bulk, child = (f"{name}{len(others_may)}" for name in "abc")
         seats.create(name=deferred)
         for seat in (
@@ -171,7 +179,7 @@ def origins(shop, store):
     with refused():
         seat.save(update_fields=["taken"])
 
-    mapping(shop, tickets={"model": shop.Voucher, "others_may": ["update"]})
+    mapping(shop, tickets={"model": shop.Voucher, "others_may": ["insert", "update"]})
     vouchers = shop.Voucher.objects
     voucher = vouchers.create(name="v", guest=[1])
     vouchers.update(guest=[2])
@@ -180,6 +188,7 @@ def origins(shop, store):
     voucher.guest.append(3)
     voucher.save()
     assert vouchers.get().guest == [1, 3]
+    mapping(shop)
 
 
 def other_writes(shop, store):
@@ -195,6 +204,8 @@ def other_writes(shop, store):
         lambda: seats.update_or_create(name="a", defaults={"taken": False}),
         lambda: seats.bulk_create([shop.Seat(name="a")], update_fields=["taken"], **upsert),
         lambda: shop.SoftTicket.objects.update(seat="b"),
+        lambda: shop.Ticket.objects.create(name="u", seat="a"),
+        lambda: shop.Guest.objects.bulk_create([shop.Guest(name="bob", credit=-1)]),
         stale.delete,
         seats.all().delete,
         hall.delete,
@@ -210,7 +221,7 @@ def other_writes(shop, store):
     mapping(shop, taken={"others_may": ["delete"]})
     with refused():
         seats.update(taken=False)
-    mapping(shop, taken={"others_may": ["update", "delete"]})
+    store = mapping(shop, taken={"others_may": ["update", "delete"]})
     seats.update(taken=False)
     loaded = seats.get()
     assert store.book("u", "a", "ann")
@@ -244,7 +255,9 @@ def other_writes(shop, store):
 def mapping(shop, **options):
     rows = shop.tables.variables.items()
     tables = Tables(**{name: replace(one, **options.get(name, {})) for name, one in rows})
-    return operations(service_in(module_file("theatre")).module.StoreOperations, tables)
+    module = service_in(module_file("theatre")).module
+    tables.create_triggers(module, "Store")
+    return operations(module.StoreOperations, tables)
 
 
 def forms(shop, store):
@@ -265,6 +278,8 @@ def forms(shop, store):
         client.post(address, posted)
     admin.site.get_model_admin(shop.Seat).readonly_fields = ["taken"]
     assert client.post(address, posted).status_code == 302
+    with refused("create a row"):
+        client.post("/admin/shop/ticket/add/", {"name": "u", "seat": "a", "guest": "bob"})
     assert [*shop.Seat.objects.values_list("label", "taken")] == [("aisle", True)]
 
 
@@ -279,7 +294,7 @@ def restores(shop, store):
         assert store.top_up("q", "ann", 1)
         cursor.execute("DELETE FROM seats__store")
         cursor.execute("INSERT INTO seats__store SELECT * FROM backup")
-    with refused("as after a restore"):
+    with stopped("as after a restore"):
         store.top_up("r", "ann", 1)
 
 
@@ -293,9 +308,19 @@ def dumps(shop, store, folder):
     assert not store.top_up("p", "ann", 100)
     assert shop.Guest.objects.get().credit == 100
 
+    rows = json.loads(Path(folder, "dump.json").read_text())
+    Path(folder, "dump.json").write_text(json.dumps(rows[::-1]))  # as with a later app's models
+    call_command("flush", interactive=False, verbosity=0)
+    call_command("loaddata", f"{folder}/dump.json", verbosity=0)
+    with refused():
+        shop.Guest.objects.update(credit=0)
+    assert store.top_up("r", "ann", 1)
+    with refused():
+        call_command("loaddata", f"{folder}/dump.json", verbosity=0)
+
 
 def code_of_models(shop, module):
-    with refused(r"`cancel` removes from `tickets`.*accept=\['delete'\]"):
+    with stopped(r"`cancel` removes from `tickets`.*accept=\['delete'\]"):
         mapping(shop, tickets={"model": shop.SoftTicket}).cancel("t")
     accepted = mapping(shop, tickets={"model": shop.SoftTicket, "accept": ["delete"]})
     assert accepted.book("t", "a", "ann")
@@ -306,7 +331,7 @@ def code_of_models(shop, module):
         raise AssertionError
 
     signals.post_save.connect(receive, shop.Seat)
-    with refused(r"accept=\['post_save'\]"):
+    with stopped(r"accept=\['post_save'\]"):
         mapping(shop).book("u", "b", "ann")
     assert mapping(shop, taken={"accept": ["post_save"]}).book("u", "b", "ann")
     signals.post_save.disconnect(receive, shop.Seat)
@@ -325,7 +350,7 @@ def lost_transactions(shop, store, url):
         with pytest.raises((CallRefused, DatabaseError)):
             store.book("w", "d", "eve")
 
-    with refused("repeat it"):
+    with stopped("repeat it"):
         view()
     assert store.book("v", "c", "ann")
 

@@ -34,6 +34,7 @@ from accordant_runtime.services.mapping.layout import (
 )
 from accordant_runtime.services.mapping.models import Field
 from accordant_runtime.services.mapping.transaction import MappedTransaction
+from accordant_runtime.services.mapping.triggers.policy import Policy
 from accordant_runtime.services.sql.tables import Keys
 from accordant_runtime.services.sql.transaction import Violation
 from accordant_runtime.types import OpaqueShape
@@ -199,7 +200,26 @@ def _step(differences: Sequence[_Difference]) -> Step:
         expected[table, is_gone].rows.append(
             values if after is None else after[: len(table.positions)]
         )
-    return Step(batches, [*expected.values()])
+    return Step(batches, [*expected.values()], _announced(differences))
+
+
+def _announced(differences: Iterable[_Difference]) -> dict[Policy, int]:
+    """Return how many of some changes the triggers of each table count (triggers/policy.py)."""
+    counts: dict[Policy, int] = defaultdict(int)
+    for table, _, before, after in differences:
+        if table.policy is not None:
+            counts[table.policy] += before is not None or _is_guarded(table, table.policy, after)
+    return counts
+
+
+def _is_guarded(table: MappedTable, policy: Policy, row: Row | None) -> bool:
+    """Whether other code could not insert a row."""
+    variables = {variable.name: variable for variable in table.variables}
+    return any(
+        rule.initial is None or not _is_initial(variables[rule.variable], row, None)
+        for rule in policy.against(Use.INSERT)
+        if rule.initial is None or rule.variable in variables
+    )
 
 
 def _row_after(

@@ -10,9 +10,9 @@ a database. These things differ:
 - A column chooses the spelling of a decimal or a time, so a register of spellings could not tell
   the code how a row will be read. All compared values get a canonical spelling instead.
 - Other code writes without leaving a mark, so an idle node cannot skip its calls (watching.py).
-- A migration may take a table or a column away, and bring it back. It may also add a trigger or a
-  policy. So when a statement cannot run, or the tables' fingerprint has changed, the mapping is
-  checked again. Until it fits, the service is `OutOfOrder`, and the node runs on.
+- A migration may take a table or a column away, and bring it back. It may also drop a trigger, or
+  add a policy. So when a statement cannot run, or the tables' fingerprint has changed, the mapping
+  is checked again. Until it fits, the service is `OutOfOrder`, and the node runs on.
 
 A service that offers operations to other code takes locks in place of SERIALIZABLE (locking/).
 """
@@ -20,7 +20,7 @@ A service that offers operations to other code takes locks in place of SERIALIZA
 import asyncio
 import time
 from collections.abc import Callable, Collection, Iterator, Sequence
-from contextlib import AbstractAsyncContextManager, nullcontext, suppress
+from contextlib import AbstractAsyncContextManager, contextmanager, nullcontext, suppress
 from functools import cached_property, partial
 from typing import Any, ClassVar, Final, cast
 
@@ -45,7 +45,12 @@ from accordant_runtime.services.lazy_variables import Loader
 from accordant_runtime.services.mapping import first_start, null_keys, own_models, tenants, upgrades
 from accordant_runtime.services.mapping.changes import RowChanges
 from accordant_runtime.services.mapping.contention import Contention
-from accordant_runtime.services.mapping.declared import Tables, is_waived, migrated_tables
+from accordant_runtime.services.mapping.declared import (
+    Tables,
+    is_waived,
+    migrated_tables,
+    note_triggers,
+)
 from accordant_runtime.services.mapping.dialect import Dialect, reason_of
 from accordant_runtime.services.mapping.fitting import (
     Neighbour,
@@ -61,6 +66,8 @@ from accordant_runtime.services.mapping.notices import log_notices
 from accordant_runtime.services.mapping.search_queries import Translator, translator
 from accordant_runtime.services.mapping.searches import MappedSearcher
 from accordant_runtime.services.mapping.transaction import MappedTransaction
+from accordant_runtime.services.mapping.triggers.checking import Guards
+from accordant_runtime.services.mapping.triggers.policy import SIGNATURE
 from accordant_runtime.services.mapping.usage import Usage, usage_of
 from accordant_runtime.services.mapping.whole_state import read_variables
 from accordant_runtime.services.spellings.compared import Compared
@@ -114,6 +121,15 @@ class Outdated(Failure):
 
 class _Refusal(ServiceError):
     """The mapping does not fit the database."""
+
+
+def call_refused(operation: str, cause: Failure) -> CallRefused:
+    """Return the error for a call. Only our own triggers are known not to quote values."""
+    detail = getattr(cause, "detail", "")
+    reason = detail.removeprefix(SIGNATURE) if detail.startswith(SIGNATURE) else cause
+    refusal = CallRefused(f"{operation} was refused, and has changed nothing: {reason}")
+    refusal.detail = detail
+    return refusal
 
 
 class MappedConnection:
@@ -219,6 +235,7 @@ class MappedTransactions(DatabaseConnection):
         self.problem: str | None = None
         self.is_other_tenant = False
         self._is_new_tenant = False
+        self._is_new_version = False
         self._is_fitted = False
         self._last_write: int | None = None  # of the newer version, while this one waits to return
         self._given = tables.variables
@@ -277,9 +294,21 @@ class MappedTransactions(DatabaseConnection):
                 raise OutOfOrder(self.problem) from None
         self.problem = None
 
+    @contextmanager
+    def _refusing(self) -> Iterator[None]:
+        try:
+            yield
+        except Misfit as error:
+            self._is_fitted = False
+            raise _Refusal(f"{self._declaration.name}: {error}") from None
+        except Failure as error:
+            if error.is_about_statement:  # a migration has come between two of the checks
+                raise _Refusal(f"{self._declaration.name}: {reason_of(error)}") from None
+            raise
+
     def _with_mapping(self, before: Identity | None, after: Identity) -> Identity:
         declaration = self._declaration
-        try:
+        with self._refusing():
             if not self._is_fitted:
                 self._prepare()
             mapped = tuple(sorted({*after.mapped_variables, *self._given}))
@@ -288,13 +317,7 @@ class MappedTransactions(DatabaseConnection):
                 self._check_history(before, after)
                 after = self._with_versions(before, after)
             self.is_other_tenant = tenants.is_other_tenant(after, self._variables, self._dialect)
-        except Misfit as error:
-            self._is_fitted = False
-            raise _Refusal(f"{declaration.name}: {error}") from None
-        except Failure as error:
-            if error.is_about_statement:  # a migration has come between two of the checks
-                raise _Refusal(f"{declaration.name}: {reason_of(error)}") from None
-            raise
+        self._is_new_version = before is None or before.versions != after.versions
         if self.is_other_tenant:
             audits = not is_waived(self._mapping, "audit")
             self._is_new_tenant = first_start.start_tenant(
@@ -355,6 +378,8 @@ class MappedTransactions(DatabaseConnection):
         existing = [name for name in added if name not in missing]
         own_models.check_ids(self._database, declaration, identity, existing)
         if self._own in added and not is_waived(mapping, "audit"):
+            if self._own in existing:  # the triggers have let open transactions write
+                self._database.run([self._sql("exclusive")])
             first_start.check_audited(declaration, self._database, self._variables, existing)
         return missing
 
@@ -363,6 +388,21 @@ class MappedTransactions(DatabaseConnection):
             self._lacking([one.name for one in tables_of(self._declaration, identity).values()])
         )
         super()._check_tables(identity)
+        with self._refusing():
+            self._check_triggers()
+
+    def _check_triggers(self) -> None:
+        """Even if we create them, we replace no lost one: rows may have changed meanwhile."""
+        mapping, tables = self._mapping, {one.table for one in self._variables.values()}
+        guards = Guards(self._declaration, self._given, self._dialect)
+        are_needed = not is_waived(mapping, "guard")
+        is_new = self._is_new_version or self._is_new_tenant
+        if are_needed and is_new and is_waived(mapping, "models"):
+            guards.create(tables)
+            [self._fingerprint] = self._database.run([self._fingerprint_query])
+        guards.check(tables, are_needed=are_needed)
+        if guards.own:
+            note_triggers(self._declaration, mapping)
 
     def _lacking(self, tables: Sequence[str]) -> list[str]:
         found = self._database.run([self._sql("exists", "", name) for name in tables])
@@ -384,7 +424,7 @@ class MappedTransactions(DatabaseConnection):
         self._fingerprint_query = self._dialect.fingerprint(reached)
         [self._fingerprint] = self._database.run([self._fingerprint_query])
         sets = getattr(declaration.code(), "_sets", None)
-        apply_usage(variables, self._usage, sets.initial if sets else {})
+        apply_usage(variables, self._given, self._usage, sets.initial if sets else {})
         check_writes(variables)
         self._translators = {}
         indexes = Indexes(declaration)
@@ -395,8 +435,7 @@ class MappedTransactions(DatabaseConnection):
             searched = (column for one in self._translators.values() for column in one.columns)
             check_forms(table, [column for column in searched if column in table.positions])
         for name in sorted({scan.variable for scan in self._usage.scans} & variables.keys()):
-            if problem := null_keys.unintended(variables[name]):
-                raise Misfit(problem)
+            null_keys.check_searched(variables[name])
         self._entries = {name: Table(declaration, name, None) for name in variables}
         self._variables = variables
         self._is_fitted = True
@@ -562,8 +601,7 @@ class MappedTransactions(DatabaseConnection):
                 "ATOMIC_REQUESTS, make the call outside it"
             )
         except Violation as error:
-            outcome = CallRefused(f"{name} was refused, and has changed nothing: {error}")
-            outcome.detail = error.detail
+            outcome = call_refused(name, error)
         except Exception as error:
             outcome = self._public(error)
         return [(call.future, outcome)]

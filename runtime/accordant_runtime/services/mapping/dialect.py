@@ -3,11 +3,14 @@
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass
 from enum import Enum
-from typing import Any, Final, NamedTuple, Protocol
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol
 
 from accordant_runtime.services.mapping.models import Convert, Field, Kind, Model
 from accordant_runtime.services.mapping.statements import Constant, Expression, Term
 from accordant_runtime.services.sql.transaction import Failure, Result, Statement
+
+if TYPE_CHECKING:
+    from accordant_runtime.services.mapping.triggers.policy import Policy, Triggers
 
 type Wire = Any
 """A value as a statement takes and returns it: text in PostgreSQL. NULL is None."""
@@ -74,15 +77,6 @@ class Reference(NamedTuple):
     deferrable: str | None = None
 
 
-class Trigger(NamedTuple):
-    """A trigger or a rule of a `table`, which runs some `code` for the `events`."""
-
-    table: TableName
-    name: str
-    events: Sequence[Use]
-    code: str
-
-
 @dataclass(frozen=True, kw_only=True)
 class StoredTable:
     """A table as the catalog has it, with its `name` for messages.
@@ -91,10 +85,10 @@ class StoredTable:
 
     `unique` has the columns of each index that rules out equal keys. `indexed` are the columns with
     which some index begins. It `has_rules` if a constraint besides NOT NULL and its only unique
-    index, or a trigger, may refuse a write. `checked_at_commit` are its columns at either end of a
-    foreign key that nothing but the commit can check. It `is_referenced` if one leads to it. It
-    `resolves_conflicts` if a constraint may replace or skip rows instead of refusing them. It
-    `is_rewritten` if PostgreSQL has a rule for it.
+    index, or a trigger of the application's, may refuse a write. `checked_at_commit` are its
+    columns at either end of a foreign key that nothing but the commit can check. It `is_referenced`
+    if one leads to it. It `resolves_conflicts` if a constraint may replace or skip rows instead of
+    refusing them. It `is_rewritten` if PostgreSQL has a rule for it.
     """
 
     name: str
@@ -183,16 +177,21 @@ class Expected(NamedTuple):
 
 
 class Step(NamedTuple):
-    """Some `batches` in order, after which the tables must be as `expected`."""
+    """Some `batches` in order, after which the tables must be as `expected`.
+
+    They make as many changes as are `announced` to the triggers of each policy.
+    """
 
     batches: Sequence[Batch]
     expected: Sequence[Expected]
+    announced: Mapping[Policy, int]
 
 
 class Dialect(Protocol):
     """A kind of database, with an open transaction."""
 
     run: Run
+    triggers: Triggers
 
     has_exact_sums: bool
     """Whether `number` exists."""
@@ -229,9 +228,6 @@ class Dialect(Protocol):
 
         A table without a schema is looked for on the search path.
         """
-
-    def triggers(self, tables: Collection[TableName] | None) -> list[Trigger]:
-        """Return those of some tables, or of all."""
 
     def fingerprint(self, tables: Collection[TableName]) -> Statement:
         """Return a cheap query whose result changes with all that decides if some tables fit."""
@@ -307,6 +303,11 @@ class Dialect(Protocol):
 def quoted(name: str) -> str:
     """Return a name as SQL."""
     return '"' + name.replace('"', '""') + '"'
+
+
+def folded(name: str) -> str:
+    """Return a name as SQLite compares it: without the case of ASCII letters."""
+    return name.encode().lower().decode()
 
 
 def not_as_written(label: str) -> str:

@@ -67,7 +67,7 @@ def fit(
     neighbours: Iterable[Neighbour] = (),
 ) -> dict[str, Variable]:
     """Return the mapped variables, given the `spellings` of constants. Raises `Misfit`."""
-    fitter = _Fitter(declaration, library, dialect, spellings)
+    fitter = Fitter(declaration, library, dialect, spellings)
     variables = {}
     for name, rows in given.items():
         if name not in declaration.variables:
@@ -82,15 +82,13 @@ def fit(
     tables = [*fitter.tables.values()]
     _check_opaque_types(tables)
     check_numbers(variables, declaration.numbered.values())
-    accepted = {name for rows in given.values() for name in rows.accept}
-    relations = Relations(dialect, [*tables, *_tables_of(neighbours, dialect)], accepted)
+    relations = Relations(dialect, [*tables, *_tables_of(neighbours, dialect)])
     relations.check_opaque_types(tables)
     for table in tables:
         _restrict_by_parents(table, fitter.models[table], tables)
         relations.restrict(table)
         own = {name for variable in table.variables for name in given[variable.name].accept}
         _restrict_by_hooks(table, fitter.models[table], own)
-    relations.check_other_triggers(tables, dialect.triggers(None))
     # These fail if the user lacks a right, or if a policy would hide rows.
     dialect.run([_trial(table, table.selected) for table in tables])
     return variables
@@ -129,15 +127,23 @@ def _value_columns(rows: Rows, name: str, shape: Shape) -> list[object]:
 
 def _tables_of(neighbours: Iterable[Neighbour], dialect: Dialect) -> Iterator[MappedTable]:
     for declaration, given, library in neighbours:
-        fitter = _Fitter(declaration, library, dialect, {})
+        fitter = Fitter(declaration, library, dialect, {})
         for name in given.keys() & declaration.variables.keys():
             with suppress(Misfit):  # that service reports it
                 fitter.variable(name, given[name]).name = f"{declaration.name}.{name}"
         yield from (table for table in fitter.tables.values() if table.variables)
 
 
-def apply_usage(variables: Mapping[str, Variable], usage: Usage, sets: Mapping[str, Any]) -> None:
-    """Give variables their initial values, and refuse code that cannot run. Raises `Misfit`."""
+def apply_usage(
+    variables: Mapping[str, Variable],
+    given: Mapping[str, Rows],
+    usage: Usage,
+    sets: Mapping[str, Any],
+) -> None:
+    """Give variables their initial values, and refuse code that cannot run. Raises `Misfit`.
+
+    If other code may insert rows, an operation that cannot may only declare what that code does.
+    """
     for name, variable in variables.items():
         table = variable.table
         variable.initial = usage.initial.get(name, Unstated.VALUE)
@@ -150,7 +156,7 @@ def apply_usage(variables: Mapping[str, Variable], usage: Usage, sets: Mapping[s
                 f"`{name}` is not empty at first, so a missing row cannot stand for a missing "
                 "entry; take its initial value out of the spec"
             )
-        if name in usage.adds and table.no_insert:
+        if name in usage.adds and table.no_insert and "insert" not in given[name].others_may:
             raise Misfit(f"`{usage.adds[name]}` adds to `{name}`, but {table.no_insert}")
         if name in usage.removes and table.no_delete:
             raise Misfit(f"`{usage.removes[name]}` removes from `{name}`, but {table.no_delete}")
@@ -216,7 +222,7 @@ def _about(subject: str) -> Iterator[None]:
         raise Misfit(f"{subject}: {error}") from None
 
 
-class _Fitter:
+class Fitter:
     """Adds one variable after another to the `tables`, which it keeps by their names in SQL."""
 
     def __init__(
@@ -231,11 +237,12 @@ class _Fitter:
         self._spellings = spellings
 
     def variable(self, name: str, rows: Rows) -> Variable:
+        """Add a variable. Raises `Misfit`."""
         key_shapes, shape = _entries(self._declaration.variables[name])
         if isinstance(rows.accept, str):
             raise Misfit(f"`accept` is a list of names; write accept={[rows.accept]}")
-        if not set(rows.others_may) <= {"update", "delete"}:
-            raise Misfit('`others_may` is a list that has "update", "delete" or both')
+        if not set(rows.others_may) <= {"insert", "update", "delete"}:
+            raise Misfit('`others_may` is a list that has some of "insert", "update", "delete"')
         model = self._library.describe(rows.model)
         stored = self._dialect.describe(model)
         if stored.sql not in self.tables:

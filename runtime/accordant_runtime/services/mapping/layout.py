@@ -26,6 +26,7 @@ from accordant_runtime.services.mapping.dialect import (
 )
 from accordant_runtime.services.mapping.models import Field
 from accordant_runtime.services.mapping.statements import Expression, Infix, Select
+from accordant_runtime.services.mapping.triggers.policy import Policy
 from accordant_runtime.services.sql.tables import Keys
 from accordant_runtime.services.sql.transaction import Statement, Violation
 from accordant_runtime.types import ClassShape, TupleShape, assembled, components
@@ -144,7 +145,8 @@ class MappedTable:
     `no_insert`, `no_update` and `no_delete` say why no row can be created, changed or deleted, if
     that is so. A write may change the `reached` tables.
 
-    If operations draw its keys from the database, `next_number` is the query for one.
+    If operations draw its keys from the database, `next_number` is the query for one. `policy` is
+    that of the service's triggers on it.
     """
 
     stored: StoredTable
@@ -161,6 +163,7 @@ class MappedTable:
     reached: set[TableName] = field(default_factory=set)
     next_number: Statement | None = None
     guard: Guard | None = None
+    policy: Policy | None = None
 
     @cached_property
     def counter(self) -> Field | None:

@@ -1,4 +1,4 @@
-"""What a node logs about mapped tables when it starts: whole reads, and impossible inserts."""
+"""What a node logs about mapped tables when it starts."""
 
 from collections.abc import Mapping
 from typing import Any, Final
@@ -20,11 +20,7 @@ def log_notices(
     translators: Mapping[int, Translator],
     usage: Usage,
 ) -> None:
-    """Warn once of each operation that reads a whole table or cannot insert.
-
-    Such an insert does not stop the start, since its operation may only declare what other code
-    does.
-    """
+    """Warn once of each operation that reads a whole table."""
     whole: dict[tuple[str, MappedTable], str] = {}
     for scan in usage.scans:
         variable = variables.get(scan.variable)
@@ -37,15 +33,6 @@ def log_notices(
             table=table.stored.name,
             advice=advice,
         )
-    for operation, name in sorted(usage.fills):
-        variable = variables.get(name)
-        if variable is not None and variable.is_owner and variable.table.no_insert:
-            logger.warning(
-                "operation cannot create its rows",
-                operation=f"{service}.{operation}",
-                table=variable.table.stored.name,
-                reason=variable.table.no_insert,
-            )
 
 
 def _advice(scan: Scan, variable: Variable, translators: Mapping[int, Translator]) -> str | None:

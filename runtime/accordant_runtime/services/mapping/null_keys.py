@@ -7,8 +7,20 @@ rows have no key is simply wrong. Only the user knows which it is, and says so b
 from functools import reduce
 
 from accordant_runtime.services.mapping.layout import MappedTable, Variable
+from accordant_runtime.services.mapping.models import Misfit
 from accordant_runtime.services.mapping.queries import Where, is_null
 from accordant_runtime.services.mapping.statements import Infix
+
+
+def check_searched(variable: Variable) -> None:
+    """Raise `Misfit` if a search could leave out rows, now or later, without saying so."""
+    table = variable.table
+    if _columns(table) and not variable.skips_null_keys:
+        raise Misfit(
+            f"an operation searches `{variable.name}`, and would leave out the rows of "
+            f"{table.stored.name} that have NULL in {_columns(table)}; make that NOT NULL, or if "
+            f"such rows are no part of `{variable.name}`, give its `Rows` skip_null_keys=True"
+        )
 
 
 def unintended(variable: Variable) -> str | None:

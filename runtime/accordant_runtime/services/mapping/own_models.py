@@ -32,8 +32,8 @@ MARK: Final = "accordant"
 _PAGE: Final = 10_000
 
 
-def declare(declaration: Declaration, mapped: Collection[str], owner: Any) -> set[str]:
-    """Add models to Django's app of a label, or tables to a `MetaData`. Return their names.
+def declare(declaration: Declaration, mapped: Collection[str], owner: Any) -> dict[str, Any]:
+    """Add models to Django's app of a label, or tables to a `MetaData`. Return them by table.
 
     The roles that call the service get models for their submitted requests, which are not returned.
     """
@@ -46,18 +46,20 @@ def declare(declaration: Declaration, mapped: Collection[str], owner: Any) -> se
             _sqlalchemy_requests(table_of_role(module, role), owner)
     names = table_names(declaration, prefixed=True, mapped=mapped)
     suffixes = {table: f"_{variable}" for variable, table in names.variables.items()}
+    models = {}
     for table, suffix in {names.own: "Metadata", names.outputs: "Outputs", **suffixes}.items():
         if isinstance(owner, str):
-            _django_entries(f"{module.PROTOCOL}{declaration.name}{suffix}", table, owner)
+            name = f"{module.PROTOCOL}{declaration.name}{suffix}"
+            models[table] = _django_entries(name, table, owner)
         else:
-            _sqlalchemy_table(table, owner)
-    return {*names.basic}
+            models[table] = _sqlalchemy_table(table, owner)
+    return models
 
 
-def _django_entries(name: str, table: str, app_label: str) -> None:
+def _django_entries(name: str, table: str, app_label: str) -> type:
     models = import_module("django.db.models")
     fields = {"id": RowId(primary_key=True), "key": models.TextField(), "value": models.TextField()}
-    _django_model(name, table, app_label, fields)
+    return _django_model(name, table, app_label, fields)
 
 
 def _django_requests(name: str, table: str, app_label: str) -> None:
@@ -80,17 +82,17 @@ def _django_requests(name: str, table: str, app_label: str) -> None:
     _django_model(name, table, app_label, fields)
 
 
-def _django_model(name: str, table: str, app_label: str, fields: Mapping[str, object]) -> None:
+def _django_model(name: str, table: str, app_label: str, fields: Mapping[str, object]) -> type:
     models = import_module("django.db.models")
     options = {"app_label": app_label, "db_table": table, "default_permissions": ()}
     members = {**fields, "Meta": type("Meta", (), options), "__module__": __name__}
-    type(name, (models.Model,), members)
+    return type(name, (models.Model,), members)
 
 
-def _sqlalchemy_table(name: str, metadata: Any) -> None:
+def _sqlalchemy_table(name: str, metadata: Any) -> Any:
     sql = import_module("sqlalchemy")
     bytewise = sql.Text().with_variant(sql.Text(collation="C"), "postgresql")
-    sql.Table(
+    return sql.Table(
         name,
         metadata,
         sql.Column("id", bytewise, primary_key=True),

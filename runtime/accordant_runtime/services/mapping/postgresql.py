@@ -37,15 +37,16 @@ from accordant_runtime.services.mapping.dialect import (
     StoredColumn,
     StoredTable,
     TableName,
-    Trigger,
     Use,
     Wire,
     not_as_written,
     quoted,
 )
 from accordant_runtime.services.mapping.models import TIMES, Convert, Field, Kind, Misfit, Model
-from accordant_runtime.services.mapping.sessions import FUNCTION_CODE, Sessions
+from accordant_runtime.services.mapping.sessions import Sessions
 from accordant_runtime.services.mapping.statements import Expression, Infix, Term, call
+from accordant_runtime.services.mapping.triggers.policy import PREFIX
+from accordant_runtime.services.mapping.triggers.postgresql import PostgreSQLTriggers, ending
 from accordant_runtime.services.sql.transaction import Result, Statement
 
 SETTINGS: Final[Mapping[str, str]] = {
@@ -110,39 +111,16 @@ _PARTITIONS: Final = """
     SELECT nspname, relname
     FROM pg_catalog.pg_class AS c JOIN pg_catalog.pg_namespace AS n ON relnamespace = n.oid
     WHERE c.oid = ANY ($1::oid || ARRAY(SELECT relid::oid FROM pg_partition_tree($1::oid)))"""
-_TRIGGERS: Final = f"""
-    WITH RECURSIVE tables AS (
-        SELECT c.oid AS id, nspname, relname
-        FROM pg_catalog.pg_class AS c JOIN pg_catalog.pg_namespace AS n ON relnamespace = n.oid
-        WHERE (relname, nspname) IN (
-            SELECT one ->> 1, one ->> 0 FROM json_array_elements($1::json) AS one)
-        UNION SELECT c.oid, nspname, relname
-        FROM pg_catalog.pg_class AS c JOIN pg_catalog.pg_namespace AS n ON relnamespace = n.oid
-        WHERE $2::boolean AND c.oid >= 16384 AND (relhastriggers OR relhasrules)
-    ), actions (id, name, events, code) AS (
-        SELECT tgrelid, tgname, tgtype::int, prosrc
-        FROM pg_catalog.pg_trigger JOIN pg_catalog.pg_proc AS p ON p.oid = tgfoid
-        WHERE tgrelid IN (SELECT id FROM tables) AND tgenabled <> 'D' AND p.proname !~ '^RI_FKey'
-            AND p.proname <> 'unique_key_recheck'
-        UNION SELECT ev_class, rulename, CASE ev_type WHEN '3' THEN 4 WHEN '4' THEN 8 ELSE 16 END,
-            substring(pg_get_ruledef(oid) FROM ' DO .*')
-        FROM pg_catalog.pg_rewrite
-        WHERE ev_class IN (SELECT id FROM tables) AND ev_enabled <> 'D' AND ev_type <> '1'
-        UNION SELECT id, name, events, {FUNCTION_CODE} FROM actions, pg_catalog.pg_proc AS p
-        WHERE p.oid >= 16384 AND strpos(lower(code), lower(proname || '(')) > 0)
-    SELECT nspname, relname, name, events, string_agg(code, ';')
-    FROM actions JOIN tables USING (id) GROUP BY 1, 2, 3, 4 ORDER BY 3"""
-"""The code includes the application's functions that it calls."""
-_EVENT_BITS: Final = {Use.INSERT: 4, Use.DELETE: 8, Use.UPDATE: 16}
 _IS_REWRITTEN: Final = "SELECT 1 FROM pg_catalog.pg_rewrite WHERE ev_class = $1::oid"
-_HAS_RULES: Final = """
+_HAS_RULES: Final = f"""
     WITH tables (id) AS (
         SELECT $1::oid UNION SELECT relid::oid FROM pg_catalog.pg_partition_tree($1::oid))
     SELECT 1 FROM tables
     WHERE EXISTS (SELECT FROM pg_catalog.pg_constraint
             WHERE conrelid = id AND contype NOT IN ('p', 'u', 'n'))
         OR (SELECT count(*) FROM pg_catalog.pg_index WHERE indrelid = id AND indisunique) > 1
-        OR EXISTS (SELECT FROM pg_catalog.pg_trigger WHERE tgrelid = id)
+        OR EXISTS (SELECT FROM pg_catalog.pg_trigger
+            WHERE tgrelid = id AND NOT starts_with(tgname, '{PREFIX}'))
         OR EXISTS (SELECT FROM pg_catalog.pg_rewrite WHERE ev_class = id)
         OR EXISTS (SELECT FROM pg_catalog.pg_attribute
                 JOIN pg_catalog.pg_type AS own ON own.oid = atttypid
@@ -171,16 +149,12 @@ _REFERENCES: Final = """
 _FINGERPRINT: Final = """
     SELECT concat_ws(' ', id::oid, row_security_active(id),
         (SELECT sum(objid::int8) FROM pg_catalog.pg_depend
-            WHERE refclassid = 'pg_catalog.pg_class'::regclass AND refobjid = id),{}
+            WHERE refclassid = 'pg_catalog.pg_class'::regclass AND refobjid = id),
+        ARRAY(SELECT concat(t.xmin, '/', (SELECT xmin FROM pg_catalog.pg_proc WHERE oid = tgfoid))
+            FROM pg_catalog.pg_trigger AS t WHERE tgrelid = id AND NOT tgisinternal ORDER BY oid),
         (SELECT xmin FROM pg_catalog.pg_class WHERE oid = id))
     FROM unnest($1::text[]) AS name, to_regclass(name) AS id"""
 """Each index, constraint, trigger, rule and child of a table has a row in `pg_depend`."""
-_TRIGGER_VERSIONS: Final = """
-        ARRAY(SELECT concat(t.xmin, '/', (SELECT xmin FROM pg_catalog.pg_proc WHERE oid = tgfoid))
-            FROM pg_catalog.pg_trigger AS t WHERE tgrelid = id ORDER BY tgname),"""
-"""This is slow to plan, so only tables with a user's trigger get it."""
-_HAS_TRIGGERS: Final = """SELECT 1 FROM unnest($1::text[]) AS name
-    JOIN pg_catalog.pg_trigger ON tgrelid = to_regclass(name) WHERE NOT tgisinternal"""
 
 _BITS: Final = {"int2": 16, "int4": 32, "int8": 64}
 _EXACT: Final = (
@@ -233,6 +207,7 @@ class PostgreSQL:
         self._locks = locks
         self._is_borrowed = is_borrowed
         self.run: Run = server.run
+        self.triggers = PostgreSQLTriggers(self)
         self._server = server
         self._sessions = sessions
         self._adapters = adapters() if sessions is None else None
@@ -359,25 +334,9 @@ class PostgreSQL:
         results = self.run([(_PARTITIONS, [number]) for number, *_ in found])
         return {TableName(schema, name) for rows in results for schema, name in rows}
 
-    def triggers(self, tables: Collection[TableName] | None) -> list[Trigger]:
-        """Return the triggers and rules of some tables, or of all."""
-        named = json.dumps([*(tables or ())])
-        [found] = self.run([(_TRIGGERS, [named, json.dumps(tables is None)])])
-        return [
-            Trigger(
-                TableName(schema, table),
-                name,
-                [use for use, bit in _EVENT_BITS.items() if int(events) & bit],
-                code,
-            )
-            for schema, table, name, events, code in found
-        ]
-
     def fingerprint(self, tables: Collection[TableName]) -> Statement:
         """Return the query for the versions of some tables, and of what is defined on them."""
-        names = [sorted(_qualified(str(schema), name) for schema, name in tables)]
-        [has_triggers] = self.run([(_HAS_TRIGGERS, names)])
-        return _FINGERPRINT.format(_TRIGGER_VERSIONS if has_triggers else ""), names
+        return _FINGERPRINT, [sorted(_qualified(str(schema), name) for schema, name in tables)]
 
     def time_zone(self) -> str:
         """Return the zone of the session."""
@@ -528,7 +487,9 @@ class PostgreSQL:
         writes = [_writing(batch, locks=self._locks) for batch in step.batches]
         return [
             ("SET CONSTRAINTS ALL DEFERRED", ()),
+            *self.triggers.announcing(step.announced),
             *(_in_loop(writes) if self._is_borrowed else map(_in_block, writes)),
+            *ending(step.announced),
             ("SET CONSTRAINTS ALL IMMEDIATE", ()),
             *map(_comparing, step.expected),
         ]

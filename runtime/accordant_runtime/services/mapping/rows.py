@@ -42,12 +42,12 @@ class Rows:
     skip_null_keys: bool = False
     """Rows with NULL in their key are meant to be no part of the variable."""
     accept: Collection[str] = ()
-    """The names of the model's code that operations may skip, and of triggers that they may fire.
+    """The names of the model's code that operations may skip.
 
     The error that asks for a name shows how to write it.
     """
-    others_may: Collection[Literal["update", "delete"]] = ()
-    """What other code may do to these rows through the ORM. The spec must declare those writes."""
+    others_may: Collection[Literal["insert", "update", "delete"]] = ()
+    """What other code may do to these rows, despite the triggers. The spec must declare that."""
     guarded_by: object = None
     """A mapped foreign key. Your own code locks the row it leads to, and so do operations."""
 

@@ -29,7 +29,7 @@ _PATIENCE: Final = 10.0
 _ADDRESS: Final = ("host", "hostaddr", "port")
 _VERIFYING: Final = ("verify-ca", "verify-full")
 
-FUNCTION_CODE: Final = """CASE WHEN prosrc = '' AND prokind <> 'a'
+_FUNCTION_CODE: Final = """CASE WHEN prosrc = '' AND prokind <> 'a'
     THEN pg_get_functiondef(p.oid) ELSE prosrc END"""
 """Of the row `p` of `pg_proc`. A body in standard SQL, as after BEGIN ATOMIC, has no source."""
 
@@ -49,7 +49,7 @@ FACTS: Final = f"""SELECT json_build_object(
         SELECT json_object_agg(name, current_setting(name, true)) FROM (
             SELECT unnest(ARRAY['role', 'search_path', 'timezone'])
             UNION SELECT lower((regexp_matches(code, {_SETTING_NAME}, 'gi'))[1]) FROM (
-                SELECT {FUNCTION_CODE} FROM pg_catalog.pg_proc AS p WHERE oid >= 16384
+                SELECT {_FUNCTION_CODE} FROM pg_catalog.pg_proc AS p WHERE oid >= 16384
                     AND (prosrc <> '' OR to_jsonb(p) ->> 'prosqlbody' ~ {_READS_SETTING})
                 UNION ALL SELECT pg_get_expr(adbin, 0) FROM pg_catalog.pg_attrdef
                 WHERE strpos(adbin::text, 'VAR ') = 0

@@ -28,16 +28,18 @@ from accordant_runtime.services.mapping.dialect import (
     StoredColumn,
     StoredTable,
     TableName,
-    Trigger,
     Use,
     Wire,
     Written,
+    folded,
     not_as_written,
     quoted,
     reason_of,
 )
 from accordant_runtime.services.mapping.models import TIMES, Convert, Field, Kind, Misfit, Model
 from accordant_runtime.services.mapping.statements import Expression, Infix, Term, call
+from accordant_runtime.services.mapping.triggers.policy import PREFIX
+from accordant_runtime.services.mapping.triggers.sqlite import SQLiteTriggers, ending
 from accordant_runtime.services.sql.transaction import Failure, Result, Statement, Violation
 
 _TABLE: Final = "SELECT name, type, sql FROM sqlite_master WHERE name = ? COLLATE NOCASE"
@@ -46,10 +48,8 @@ _INDEXES: Final = """
     SELECT list.name, list."unique" AND NOT list.partial, part.name, upper(part.coll)
     FROM pragma_index_list(?) AS list, pragma_index_xinfo(list.name) AS part
     WHERE part.key ORDER BY list.name, part.seqno"""
-_TRIGGERS: Final = "SELECT tbl_name, name, sql FROM sqlite_master WHERE type = 'trigger'"
-_TRIGGER: Final = re.compile(
-    r"\b(INSERT|UPDATE|DELETE)\s+(?:ON|OF)\b(.*)", re.IGNORECASE | re.DOTALL
-)
+_HAS_TRIGGERS: Final = f"""SELECT 1 FROM sqlite_master
+    WHERE type = 'trigger' AND tbl_name = ? COLLATE NOCASE AND name NOT GLOB '{PREFIX}*'"""
 _REFERENCES: Final = """
     SELECT tables.name, keys."from", keys."table", keys."to", on_delete, on_update,
         upper(tables.sql) LIKE '%DEFERRED%', keys.id
@@ -89,6 +89,7 @@ class SQLite:
 
     def __init__(self, run: Run) -> None:
         self.run = run
+        self.triggers = SQLiteTriggers(run)
 
     def _query(self, text: str, *values: str) -> list[Any]:
         return self.run([(text, values)])[0]
@@ -120,10 +121,10 @@ class SQLite:
         name, kind, definition = found[0]
         if kind != "table":
             raise Misfit(f"{name} is a {kind}, so no index keeps its keys apart; map a table")
-        spellings = {_folded(field.column): field.column for field in model.fields.values()}
+        spellings = {folded(field.column): field.column for field in model.fields.values()}
 
         def spelled(column: Any) -> Any:
-            return column and spellings.get(_folded(column), column)
+            return column and spellings.get(folded(column), column)
 
         unique: list[Sequence[str]] = []
         indexed: set[str] = set()
@@ -153,7 +154,7 @@ class SQLite:
             )
             for column, type_, is_required, default, _, hidden in rows
         }
-        triggers = self.triggers([TableName(None, _folded(name))])
+        triggers = self._query(_HAS_TRIGGERS, name)
         links = self._query(_LINKS, name)
         has_checks = _mentions(definition, "CHECK") or any(hidden for *_, hidden in rows)
         deferred = [link for *link, is_deferred in links if is_deferred]
@@ -167,7 +168,7 @@ class SQLite:
         linked = (one for one in columns if one in referring or one.lower() in referenced)
         return StoredTable(
             name=name,
-            sql=_folded(name),
+            sql=folded(name),
             schema=None,
             own_name=name,
             columns=columns,
@@ -191,9 +192,9 @@ class SQLite:
             rows = [*group]
             table, _, target, named, on_delete, on_update, is_deferred, _ = rows[0]
             reference = Reference(
-                TableName(None, _folded(table)),
+                TableName(None, folded(table)),
                 [row[1] for row in rows],
-                TableName(None, _folded(target)),
+                TableName(None, folded(target)),
                 [row[3] for row in rows] if named else self._primary_key(target),
                 deletes=on_delete == "CASCADE",
                 resets=on_delete in _RESETS,
@@ -205,16 +206,7 @@ class SQLite:
 
     def partitions(self, table: TableName) -> set[TableName]:
         """Return only the table, since SQLite has no partitions."""
-        return {TableName(None, _folded(table.name))}
-
-    def triggers(self, tables: Collection[TableName] | None) -> list[Trigger]:
-        """Return those of some tables, or of all."""
-        return [
-            Trigger(table, name, [Use(parts[1].lower())], parts[2])
-            for own, name, definition in self._query(_TRIGGERS)
-            for table in [TableName(None, _folded(own))]
-            if (tables is None or table in tables) and (parts := _TRIGGER.search(definition))
-        ]
+        return {TableName(None, folded(table.name))}
 
     def fingerprint(self, tables: Collection[TableName]) -> Statement:
         """Return the query for what is defined on some tables, and for all foreign keys."""
@@ -368,8 +360,10 @@ class SQLite:
 
     def store(self, steps: Sequence[Step], *, waits: bool) -> list[Statement]:
         """Write rows, and compare the tables with them. Raises `Violation`."""
-        for batches, expected in steps:
+        for batches, expected, announced in steps:
+            self.run(self.triggers.announcing(announced))
             self._write(batches)
+            self.run(ending(announced))
             self._compare(expected)
         return []
 
@@ -415,11 +409,6 @@ def _writing(batch: Batch) -> list[Statement]:
     if batch.use is Use.INSERT:  # the connection takes its values by column
         return [(text, [list(column) for column in zip(*rows, strict=True)])]
     return [(text, row) for row in rows]
-
-
-def _folded(name: str) -> str:
-    """SQLite ignores the case of ASCII letters, and of no others."""
-    return name.encode().lower().decode()
 
 
 def _is_near(value: Wire, found: Decimal, places: int) -> bool:

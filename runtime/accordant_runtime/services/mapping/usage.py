@@ -8,6 +8,7 @@ is still run, or refused, by the rules for every call.
 import ast
 from collections import defaultdict
 from collections.abc import Iterator, Mapping
+from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, Final, NamedTuple
@@ -20,6 +21,7 @@ from accordant_runtime.types import MapShape, SetShape, Shape
 _LOOKUPS: Final = ("get", "setdefault")
 _ADDS: Final = ("add", "update")
 _REMOVES: Final = ("pop", "discard", "difference_update")
+_FRESH: Final = "answer_to_fresh_"
 
 
 class Search(NamedTuple):
@@ -42,7 +44,7 @@ class Scan(NamedTuple):
 class Usage:
     """The `initial` entries of maps, and the operations that add, remove or assign, by variable.
 
-    `fills` has each operation and map where the one plainly gives a value to a key without any.
+    An operation adds to a map if it plainly gives a value to a key without any.
     """
 
     initial: dict[str, Any] = field(default_factory=dict)
@@ -50,11 +52,13 @@ class Usage:
     adds: dict[str, str] = field(default_factory=dict)
     removes: dict[str, str] = field(default_factory=dict)
     assigns: dict[str, str] = field(default_factory=dict)
-    fills: set[tuple[str, str]] = field(default_factory=set)
 
 
-def usage_of(declaration: Declaration) -> Usage:
-    """Return the usage of all variables. Raises `Misfit`."""
+def usage_of(declaration: Declaration, cluster: object = None) -> Usage:
+    """Return the usage of all variables. Raises `Misfit`.
+
+    It lacks the initial values that depend on what a `cluster`, or else the declaration's, lacks.
+    """
     role = declaration.module.ROLES[declaration.name]
     classes = (node for node in _source(declaration).body if isinstance(node, ast.ClassDef))
     class_ = next(node for node in classes if node.name == role.__name__)
@@ -65,12 +69,13 @@ def usage_of(declaration: Declaration) -> Usage:
         for parameter in method.args.args
         if parameter.annotation is not None
     }
-    reader = _Reader(declaration, class_)
+    reader = _Reader(declaration, class_, cluster or declaration.cluster)
     for site in Calls(declaration.module).uses:
         if site.service == declaration.name:
             for attribute in _attributes(by_request[site.runs.__name__], methods):
                 reader.note(site.operation, attribute)
-    reader.usage.fills |= reader.assigned - reader.read
+    for operation, name in sorted(reader.assigned - reader.read):
+        reader.usage.adds.setdefault(name, operation)
     return reader.usage
 
 
@@ -102,16 +107,24 @@ def _attributes(
                 yield node
 
 
+def _assignments(code: ast.AST) -> Iterator[tuple[str, str]]:
+    for node in ast.walk(code):
+        if isinstance(node, ast.Assign):
+            yield ast.unparse(node.targets[0]), ast.unparse(node.value)
+
+
 class _Reader:
     """It also notes which variables each operation has `read`, and has `assigned` a value in."""
 
-    def __init__(self, declaration: Declaration, class_: ast.ClassDef) -> None:
+    def __init__(self, declaration: Declaration, class_: ast.ClassDef, cluster: object) -> None:
         self.usage = Usage()
         self.read: set[tuple[str, str]] = set()
         self.assigned: set[tuple[str, str]] = set()
         self._declaration = declaration
-        self._code = declaration.code()
+        self._code: Any = object.__new__(declaration.module.ROLES[declaration.name])
+        self._code.cluster = cluster
         self._variables = {attribute: name for name, attribute in self._code.VARIABLES.items()}
+        self._fresh = {name for name, value in _assignments(class_) if value.startswith(_FRESH)}
         self._parents: dict[ast.AST, ast.AST | None] = defaultdict(lambda: None)
         for parent in ast.walk(class_):
             self._parents.update(dict.fromkeys(ast.iter_child_nodes(parent), parent))
@@ -162,7 +175,8 @@ class _Reader:
         default = lookup.args[1] if len(lookup.args) > 1 else ast.Constant(None)
         # It is a constant of the spec, so it can mention only the module and the cluster.
         names = {**vars(self._declaration.module), "self": self._code}
-        self.usage.initial[name] = eval(ast.unparse(default), names)
+        with suppress(AttributeError):
+            self.usage.initial[name] = eval(ast.unparse(default), names)
 
     def _note_assignment(self, operation: str, name: str, entry: ast.Subscript) -> None:
         statement = self._parents[entry]
@@ -170,8 +184,16 @@ class _Reader:
             self.assigned.add((operation, name))
             self.usage.assigns[name] = operation
             lookup = f"{ast.unparse(entry.value)}.get({ast.unparse(entry.slice)})"
-            if self._is_none_at(statement, lookup):
-                self.usage.fills.add((operation, name))
+            if self._is_none_at(statement, lookup) or self._is_fresh(entry.slice):
+                self.usage.adds[name] = operation
+
+    def _is_fresh(self, key: ast.AST) -> bool:
+        """Whether a key is a value that `fresh` has drawn, or a local name for one."""
+        method = self._parents[key]
+        while method is not None and not isinstance(method, ast.FunctionDef):
+            method = self._parents[method]
+        name = ast.unparse(key)
+        return dict(_assignments(method or key)).get(name, name) in self._fresh
 
     def _is_none_at(self, node: ast.AST, lookup: str) -> bool:
         """Whether a node is in a branch that is taken only if a lookup has found nothing."""

@@ -1,0 +1,76 @@
+"""Creates and drops a service's triggers, on a connection of the application's."""
+
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
+from copy import copy
+from types import SimpleNamespace
+
+from accordant_runtime.services.connection import ServiceError
+from accordant_runtime.services.declaration import Declaration
+from accordant_runtime.services.mapping.declared import Tables
+from accordant_runtime.services.mapping.dialect import Dialect, TableName
+from accordant_runtime.services.mapping.fitting import Fitter
+from accordant_runtime.services.mapping.layout import Unstated
+from accordant_runtime.services.mapping.library import Library
+from accordant_runtime.services.mapping.locking.borrowed import Lender
+from accordant_runtime.services.mapping.locking.direct import _borrowed as borrowed_from
+from accordant_runtime.services.mapping.models import Misfit
+from accordant_runtime.services.mapping.place import refusing, resolved
+from accordant_runtime.services.mapping.triggers.checking import Guards
+from accordant_runtime.services.mapping.usage import usage_of
+from accordant_runtime.services.sql.tables import table_name
+from accordant_runtime.services.sql.transaction import Failure
+
+type Step = Callable[[Declaration, Tables, Lender], object]
+
+
+def create(declaration: Declaration, tables: Tables, lender: Lender) -> None:
+    """Bring the triggers up to date, as far as the mapping fits. Raises `ServiceError`.
+
+    A migration may have stopped at any version of the schema, so what does not fit is left to the
+    service's start, which refuses it.
+    """
+    with _opened(declaration, tables, lender) as (guards, library, dialect):
+        if not dialect.column_names(TableName(dialect.own_schema(), table_name(declaration))):
+            guards.drop(guards.own)  # which would fail without that table
+            return
+        # Only the service's callers know its constants and its nodes.
+        initial = usage_of(declaration, SimpleNamespace()).initial
+        fitter = Fitter(declaration, library, dialect, {})
+        unfit = set(tables.variables)
+        for name in (one for one in tables.variables if one in declaration.variables):
+            with suppress(Misfit), lender.atomic():
+                variable = fitter.variable(name, tables.variables[name])
+                variable.initial = initial.get(name, Unstated.VALUE)
+                unfit.remove(name)
+        guards.create((one for one in fitter.tables.values() if one.variables), keeping=unfit)
+
+
+def drop(declaration: Declaration, tables: Tables, lender: Lender) -> None:
+    """Drop all of a service's triggers. Raises `ServiceError`."""
+    with _opened(declaration, tables, lender) as (guards, _, _):
+        guards.drop(guards.own)
+
+
+def exist(declaration: Declaration, tables: Tables, lender: Lender) -> bool:
+    """Whether a service has any triggers. Raises `ServiceError`."""
+    with _opened(declaration, tables, lender) as (guards, _, _):
+        return bool(guards.own)
+
+
+@contextmanager
+def _opened(
+    declaration: Declaration, tables: Tables, lender: Lender
+) -> Iterator[tuple[Guards, Library, Dialect]]:
+    lent = copy(tables)
+    lent.database = lender.database
+    try:
+        with refusing(declaration.name), lender.atomic():
+            _, library = resolved(lent)
+            dialect = borrowed_from(lender).open(table_name(declaration), lent, library)
+            yield Guards(declaration, tables.variables, dialect), library, dialect
+    except Failure as error:
+        raise ServiceError(
+            f"{declaration.name}: its triggers could not be changed: {error}. Use the login that "
+            "owns the tables, as your migrations do"
+        ) from lender.error

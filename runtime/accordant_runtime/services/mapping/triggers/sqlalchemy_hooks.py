@@ -1,0 +1,81 @@
+"""Makes the triggers part of a `MetaData`, and lifts them in tests."""
+
+from contextlib import ExitStack, suppress
+from functools import cache, partial
+from importlib import import_module
+from typing import Any, Final
+
+from accordant_runtime.services.connection import ServiceError
+from accordant_runtime.services.declaration import Declaration
+from accordant_runtime.services.mapping.declared import Tables, waived_services
+from accordant_runtime.services.mapping.models import Misfit
+from accordant_runtime.services.mapping.triggers import waivers
+lazy from accordant_runtime.services.mapping.locking.sqlalchemy_lender import SQLAlchemyLender
+lazy from accordant_runtime.services.mapping.sqlalchemy_tables import table_of
+lazy from accordant_runtime.services.mapping.triggers import creating
+
+_sql: Final[Any] = import_module("sqlalchemy")
+
+
+def add(declaration: Declaration, tables: Tables, own: Any) -> None:
+    """Add the triggers of a service, given its `own` table.
+
+    That comes after the mapped ones in `sorted_tables`. So a copy in this order loads, and the
+    tables can be emptied in the opposite one.
+    """
+
+    def created(_metadata: object, connection: Any, **_: object) -> None:
+        is_real = isinstance(connection, _sql.Connection)  # a mock only prints the statements
+        if is_real and connection.dialect.name in ("sqlite", "postgresql"):
+            run(creating.create, declaration, tables, connection)
+
+    schemas = {own.metadata}
+    with suppress(Misfit):  # the start reports it
+        for table in (table_of(rows.model) for rows in tables.variables.values()):
+            schemas.add(table.metadata)
+            if table.metadata is own.metadata:
+                own.add_is_dependent_on(table)
+    for metadata in schemas:
+        _sql.event.listen(metadata, "after_create", created)
+
+
+def run(step: creating.Step, declaration: Declaration, tables: Tables, source: Any) -> object:
+    """Take a step in a connection's transaction, or else in a new one. Raises `ServiceError`."""
+    source = tables.database if source is None else source
+    with ExitStack() as stack:
+        if isinstance(source, str | _sql.URL):
+            source = _sql.create_engine(source)
+            stack.callback(source.dispose)
+        if isinstance(source, _sql.Engine):
+            source = stack.enter_context(source.connect())
+        if not isinstance(source, _sql.Connection):
+            raise ServiceError(
+                f"{declaration.name}: changing its triggers needs an `Engine` or a `Connection` as "
+                "the last argument. With an asynchronous one, make the call in `run_sync`"
+            )
+        if not source.in_transaction():
+            stack.enter_context(source.begin())
+        return step(declaration, tables, SQLAlchemyLender(source, tables))
+
+
+@cache
+def waive() -> None:
+    """Lift the waived triggers for the statements of this process."""
+    for name in "do_execute", "do_executemany", "do_execute_no_params":
+        _sql.event.listen(_sql.Engine, name, partial(_execute, name))
+
+
+def _execute(method: str, cursor: object, statement: str, *rest: Any) -> bool:
+    """Return whether the statement has been executed here."""
+    connection = getattr(rest[-1], "root_connection", None)
+    if connection is None or not (owns := waived_services(partial(_may_be, connection.engine))):
+        return False
+    with waivers.lifted(owns, statement, connection.connection.cursor, connection.dialect.name):
+        getattr(connection.dialect, method)(cursor, statement, *rest)
+    return True
+
+
+def _may_be(engine: Any, database: Any) -> bool:
+    """Whether an engine may lead to the database of a `Tables`."""
+    url = getattr(database, "url", database)
+    return url is None or _sql.make_url(url).database == engine.url.database
