@@ -15,6 +15,7 @@ from accordant_runtime.host.host import Host
 from accordant_runtime.host.monitoring.logger import node_logger
 from accordant_runtime.storage.directory import StorageError
 
+from tests.command.running import run
 from tests.host.clusters import bound, configure
 from tests.host.modules import GENERATED, generated
 
@@ -90,6 +91,38 @@ def test_a_cluster_file_without_the_setting_remembers_that_a_node_has_run(config
     assert put(replace(config, require_init=False), tmp_path / "scratch", "c")[0] == {"c"}
     os.remove(str(refusal.value).rpartition("delete ")[2])
     assert put(config, tmp_path / "data", "d")[0] == {"d"}
+
+
+@pytest.mark.regression
+@pytest.mark.ci
+def test_beside_a_read_only_cluster_file_a_start_creates_no_data(config, tmp_path, monkeypatch):
+    path, data = tmp_path / "etc" / "cluster.toml", tmp_path / "data"
+    path.parent.mkdir()
+    path.write_text(dump_config(replace(config, require_init=None)))
+    access = os.access  # no mode of a folder stops root
+    monkeypatch.setattr(os, "access", lambda at, *more: at != path.parent and access(at, *more))
+    with pytest.raises(StorageError, match=r"holds no data of n1, and .* is read-only"):
+        put(read_config(path), data, "a")
+    assert not data.exists()
+    node = "node", GENERATED / "shard_transfer.py", "--id", "n1", "--cluster", path, "--data", data
+    refused = run(*node)
+    assert (refused.code, "--init" in refused.err) == (2, True)
+    assert run(*node, "--init").code == 0
+    assert put(read_config(path), data, "a")[0] == {"a"}
+    assert list(path.parent.iterdir()) == [path]
+    shutil.rmtree(data)
+    with pytest.raises(StorageError, match="holds no data of n1"):
+        put(read_config(path), data, "b")
+
+
+@pytest.mark.regression
+def test_a_node_does_not_run_if_its_record_fails(config, tmp_path):
+    path = tmp_path / ("c" * 250)  # the record's name is too long
+    path.write_text(dump_config(replace(config, require_init=None)))
+    for _ in range(2):
+        with pytest.raises(StorageError, match="require_init = true"):
+            put(read_config(path), tmp_path / "data", "a")
+    assert put(config, tmp_path / "data", "b")[0] == {"b"}
 
 
 @pytest.mark.regression

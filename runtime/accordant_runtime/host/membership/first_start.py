@@ -6,11 +6,13 @@ in the handshake, which stops the node (disk_checks.py). That leaves two gaps:
 - Replicas can form a quorum without the only one that knows. So a new replica takes no step until
   it has met all others.
 - There may be no peer, or all nodes may start on wrong directories. So a record beside the cluster
-  file says that the node has run.
+  file says that the node has run. In a read-only folder, the lack of a record shows nothing, so
+  there a start creates no data.
 
 Data from `--init` or from a join needs neither. `require_init = false` turns both off.
 """
 
+import os
 from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
@@ -38,6 +40,10 @@ def _record(config: ClusterConfig, id: NodeId) -> Path | None:
     return config.path.with_name(f".{config.path.name}.{config.protocol}.{id}")
 
 
+def _is_writable(record: Path) -> bool:
+    return os.access(record.parent, os.W_OK)
+
+
 def begin(config: ClusterConfig, id: NodeId, data: Path) -> None:
     """Prepare an empty directory for a start that creates its data. Raises `StorageError`."""
     if config.require_init is not None:
@@ -49,6 +55,14 @@ def begin(config: ClusterConfig, id: NodeId, data: Path) -> None:
                 f"{path.read_text('utf-8', 'replace')}. Mount that disk, or use `accordant members "
                 f"replace`. To start the whole cluster over, delete {path}"
             )
+        if path and not _is_writable(path):
+            raise MissingData(
+                f"{data} holds no data of {id}, and {path.parent} is read-only, so no record there "
+                f"says whether {id} has run before. If it has, mount its disk, or use `accordant "
+                "members replace`. If it is new, or the whole cluster starts over, create its data "
+                "once with `accordant node --init` (in Python: "
+                "accordant_runtime.host.creation.create_data)"
+            )
         data.mkdir(mode=0o700, parents=True, exist_ok=True)
         write_atomically(data / UNCONFIRMED, b"", durable=True)
     except OSError as error:
@@ -56,10 +70,17 @@ def begin(config: ClusterConfig, id: NodeId, data: Path) -> None:
 
 
 def record(config: ClusterConfig, id: NodeId, data: Path) -> None:
-    """Note beside the cluster file that a node has data, unless that place is read-only."""
-    with suppress(OSError):
-        if (path := _record(config, id)) and not path.exists():
-            write_atomically(path, bytes(data.absolute()), durable=True)
+    """Note that a node has data, wherever `begin` would rely on that. Raises `StorageError`."""
+    path = _record(config, id)
+    if path is None or path.exists() or not _is_writable(path):
+        return
+    try:
+        write_atomically(path, bytes(data.absolute()), durable=True)
+    except OSError as error:
+        raise StorageError(
+            f"{unusable(path, error)}. Without that record, a lost disk of {id} would look new. "
+            "Remove the cause, or set `require_init = true` in the cluster file"
+        ) from None
 
 
 def other_replicas(module: Module, config: ClusterConfig, id: NodeId) -> set[NodeId]:
