@@ -88,6 +88,21 @@ def test_replaced_tables_and_a_later_format_are_refused(bank, databases):
             databases.sweep()
 
 
+@pytest.mark.regression
+@pytest.mark.parametrize("lost", [["horizon", "decisions", "sites"], ["horizon"]])
+def test_dropped_decisions_are_created_again_only_on_purpose(bank, lost):
+    with bank.databases() as databases:
+        bank.transfer(databases)
+    sql(bank.decisions, "DROP TABLE " + ", ".join(f"prepared_commit__{name}" for name in lost))
+    with pytest.raises(UsageError, match="has been dropped") as refusal, bank.databases() as new:
+        bank.transfer(new)
+    assert bank.moved() == (1, 1)
+    sql(bank.decisions, str(refusal.value).rpartition("run: ")[2])
+    with bank.databases() as databases:
+        bank.transfer(databases)
+    assert bank.moved() == (2, 2)
+
+
 def test_only_old_decisions_are_purged_in_batches(bank, databases, monkeypatch):
     monkeypatch.setattr(log, "PURGED_AT_ONCE", 3)
     id = bank.transfer(databases)

@@ -681,7 +681,7 @@ def test_other_state_is_refused(url):
     with pytest.raises(ServiceError, match="has the format 9"):
         call(service, url, "add")
     sql(url, "DROP TABLE tally__store")
-    with pytest.raises(ServiceError, match="already exists"):
+    with pytest.raises(ServiceError, match="tally__store has been dropped"):
         call(service, url, "add")
 
 
@@ -690,6 +690,11 @@ def test_a_running_node_notices_replaced_state(url):
         async with opened(of_text(), url) as connection:
             for name in ("", "___outputs", "__total", "__left", "__right"):
                 drop(url, f"tally__store{name}")
+            with pytest.raises(ServiceError, match="has been dropped") as refusal:
+                async with opened(of_text(), url):
+                    pass
+            for statement in str(refusal.value).rpartition("run: ")[2].split("; "):
+                sql(url, statement)
             async with opened(of_text(), url):
                 pass
             with pytest.raises(ServiceError, match="has used the instance"):

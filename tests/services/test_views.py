@@ -92,7 +92,7 @@ def view_names(url):
     query = "SELECT viewname FROM pg_views WHERE schemaname = 'public'"
     if url.startswith("sqlite"):
         query = "SELECT name FROM sqlite_master WHERE type = 'view'"
-    return {name for (name,) in sql(url, query)}
+    return {name for (name,) in sql(url, query) if not name.startswith("created$")}
 
 
 @pytest.mark.slow

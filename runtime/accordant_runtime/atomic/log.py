@@ -33,6 +33,7 @@ from accordant_runtime.services.copies.rule import Found, Standing
 from accordant_runtime.services.copies.sources import Change, Member
 from accordant_runtime.services.engines.postgresql import Server
 from accordant_runtime.services.engines.postgresql_session import Run
+from accordant_runtime.services.sql import markers
 from accordant_runtime.services.sql.transaction import Database, Statement, Unusable
 
 FORMAT: Final = "1"
@@ -341,13 +342,15 @@ class Log:
         self._pool.close()
 
     def _check(self, database: Server) -> Member:
-        if not database.run([(_EXISTS, _TABLES[:1])])[0]:
-            if not self._may_create or self._instance is not None:
-                raise Unusable(
-                    f"it has no table {_TABLES[0]}; give the URL that the application uses for its "
-                    "decisions, with the same schema"
-                )
-            _create(database)
+        [exists] = database.run([(_EXISTS, _TABLES[:1])])
+        if self._may_create and self._instance is None:
+            if not (exists and markers.is_marked(database, _TABLES[0])):
+                _create(database)
+        elif not exists:
+            raise Unusable(
+                f"it has no table {_TABLES[0]}; give the URL that the application uses for its "
+                "decisions, with the same schema"
+            )
         [rows] = database.run([(f"SELECT instance, format FROM {_HORIZON}", ())])
         if len(rows) != 1:
             raise Unusable(f"the table {_TABLES[0]} must have one row; restore it")
@@ -399,6 +402,7 @@ def _new_instance() -> str:
 def _create(database: Database) -> None:
     begin = ("BEGIN ISOLATION LEVEL READ COMMITTED", ())
     *_, exists = database.run([begin, (_CREATING, _TABLES[:1]), (_EXISTS, _TABLES[:1])])
+    markers.mark(database, _TABLES[0], _TABLES[1:])
     if not exists:
         first_row = (f"INSERT INTO {_HORIZON} VALUES ($1, {FORMAT}, 0)", [_new_instance()])
         database.run([*((text, ()) for text in _CREATE), first_row])

@@ -80,6 +80,8 @@ class Caller:
     The argument says what was found, without the service's name. `went_back` may raise
     `ServiceError`; then no call runs, and `connect` or `call` raises that error.
 
+    A service that `is_rebound` is created again even where its tables have been dropped.
+
     Unless the caller `is_patient`, `connect` does not wait for servers that are down.
 
     A caller that `is_probe` writes only what is stored already. In a database its writes leave no
@@ -98,6 +100,7 @@ class Caller:
     keep_outputs: bool = False
     seen: str | None = None
     went_back: Callable[[str], None] = _ignore
+    is_rebound: bool = False
     is_patient: bool = True
     is_probe: bool = False
     on_adapter_error: Callable[[BaseException], object] | None = None

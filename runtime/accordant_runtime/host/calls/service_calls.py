@@ -202,6 +202,7 @@ class ServiceCalls:
             keep_outputs=host.options.trace is not None,
             seen=self._seen.of(label, instance),
             went_back=partial(self._went_back, label),
+            is_rebound=label in host.options.rebind,
             is_patient=group_of(label) is None,
             on_adapter_error=host.options.on_adapter_error,
             places=self._given,

@@ -27,6 +27,7 @@ from accordant_runtime.host.calls.tasks import Origin
 from accordant_runtime.host.config import ConfigError
 from accordant_runtime.services.connection import ServiceError
 from accordant_runtime.services.identity import OtherState
+from accordant_runtime.services.sql.markers import Dropped
 from accordant_runtime.services.sql.submission_format import SubmissionCodec, takes_requests
 from accordant_runtime.services.sql.submission_table import (
     Claim,
@@ -124,12 +125,14 @@ class Submissions:
                 raise ConfigError("submissions: give the URL of a SQLite or PostgreSQL database")
             places = [(chosen, host.working_directory or Path.cwd(), None, False)]
         self._tables = tables
+        is_rebound = bool(host.options.rebind.keys() & {SUBMISSIONS, *host.service_calls.places})
         for place, directory, service, is_migrated in places:
             if is_database(place):
                 self._key = TableKey(SUBMISSIONS, beside=service)
                 known = tables.expected(self._key)
                 table = partial(SubmissionTable, self._name, str(place), directory, known)
-                self._thread = _TableThread(partial(table, is_migrated=is_migrated))
+                table = partial(table, is_migrated=is_migrated, is_rebound=is_rebound)
+                self._thread = _TableThread(table)
                 break
         else:
             return
@@ -175,11 +178,13 @@ class Submissions:
     # --- the table ---
 
     async def _open_table(self, thread: _TableThread) -> None:
-        """Raises `Failure`, and `ServiceError` if the table that this node has used is lost."""
+        """Raises `Failure`, and `ServiceError` if the table has been lost."""
         try:
             target: Target = await thread.run(SubmissionTable.open)
         except OtherState as error:
             raise self._tables.refusal(self._key, error) from None
+        except Dropped as error:
+            raise ServiceError(f"submitted requests: {error}") from None
         self.target = target
         self._tables.use(self._key, target.instance)
 

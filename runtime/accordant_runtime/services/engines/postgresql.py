@@ -196,6 +196,12 @@ _VARIABLES: Final = {
     "exists": "SELECT 1 FROM pg_catalog.pg_tables WHERE tablename = $1 AND schemaname = $literal",
     "create": 'CREATE TABLE "{0}" (id text COLLATE "C" CONSTRAINT "id${1}" PRIMARY KEY, '
     "key text NOT NULL, value text NOT NULL)",
+    "relations": """SELECT relname, format('DROP %s %I.%I',
+            CASE relkind WHEN 'v' THEN 'VIEW' ELSE 'TABLE' END, nspname, relname)
+        FROM pg_catalog.pg_class JOIN pg_catalog.pg_namespace AS n ON relnamespace = n.oid
+        WHERE nspname = $literal AND relkind IN ('v', 'r', 'p') ORDER BY relkind DESC, relname""",
+    "may_create": "SELECT 1 WHERE has_schema_privilege($literal, 'CREATE')",
+    "create_marker": """CREATE VIEW "{0}" AS SELECT '{1}' AS created_table""",
     "rows": f'SELECT id, value, {_MICROSECONDS} FROM "{{0}}" WHERE id = ANY ($1)',
     "get": 'SELECT key, value FROM "{0}" WHERE id = ANY ($1)',
     "along": 'SELECT key, value FROM "{0}" WHERE id = ANY (ARRAY(SELECT id FROM "{1}"))',

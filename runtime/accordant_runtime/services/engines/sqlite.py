@@ -66,6 +66,10 @@ _SQL: Final = {kind: re.sub(r"\$\d", "?", text) for kind, text in SQL.items()} |
     **dict.fromkeys(("keep", "own_table", "give_way"), ""),
     "exists": "SELECT 1 FROM sqlite_master WHERE name = ?",
     "create": 'CREATE TABLE "{0}" (id TEXT PRIMARY KEY, key TEXT NOT NULL, value TEXT NOT NULL)',
+    "relations": """SELECT name, printf('DROP %s "%w"', upper(type), name) FROM sqlite_master """
+    "WHERE type IN ('view', 'table') ORDER BY type DESC, name",
+    "may_create": "SELECT 1",
+    "create_marker": """CREATE VIEW "{0}" AS SELECT '{1}' AS created_table""",
     "rows": 'SELECT id, value, microseconds() FROM "{0}" '
     "WHERE id IN (SELECT value FROM json_each(?))",
     "confirm": "",

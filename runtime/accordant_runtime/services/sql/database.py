@@ -14,8 +14,9 @@ serializable transactions instead, and those that read `now` lock the whole serv
 transactions do in SQLite.
 
 outcomes.py decides when a transaction is repeated, restore_marks.py notices a state that has gone
-back, index_upkeep.py keeps the indexes right, and call_records.py keeps the calls of traced nodes.
-mapping/connection.py extends all this to variables in the application's tables.
+back, and markers.py one that was dropped. index_upkeep.py keeps the indexes right, and
+call_records.py keeps the calls of traced nodes. mapping/connection.py extends all this to variables
+in the application's tables.
 """
 
 import asyncio
@@ -71,7 +72,7 @@ from accordant_runtime.services.lazy_variables import Loader
 from accordant_runtime.services.progress_log import ProgressLog
 from accordant_runtime.services.spellings.compared import Compared, Spellings, Typed
 from accordant_runtime.services.sql import call_records as records
-from accordant_runtime.services.sql import field_orders, spelling_rows
+from accordant_runtime.services.sql import field_orders, markers, spelling_rows
 from accordant_runtime.services.sql.argument_parts import ArgumentParts
 from accordant_runtime.services.sql.migration import has_migration, migrate
 from accordant_runtime.services.sql.outcomes import Committed, Draft, MaybeCommitted, commit
@@ -83,6 +84,7 @@ from accordant_runtime.services.sql.tables import (
     digest,
     dumps,
     loads,
+    owned_table_name,
     table_name,
     tables_of,
 )
@@ -186,6 +188,7 @@ class DatabaseConnection:
         self.instance, self._keeps_outputs = caller.instance, caller.keep_outputs
         self._declaration, self._database = declaration, database
         self._logger = caller.logger
+        self._is_rebound = caller.is_rebound
         if isinstance(database, Reconnects):
             database.on_connect = caller.on_connect
         self._plain = PlainCodec(declaration.module)
@@ -500,6 +503,10 @@ class DatabaseConnection:
         before = msgspec.json.decode(stored, type=Identity) if stored else None
         seen = self._marks.check(run([self._marks.query()])[0]) if exists else {}
         identity = self._with_mapping(before, identity)
+        if not identity.is_mapped:  # otherwise the application's migrations create the tables
+            module = declaration.module
+            requests = [owned_table_name(module.PROTOCOL, one, "requests") for one in module.ROLES]
+            markers.mark(self._database, self._own, requests, is_rebound=self._is_rebound)
         identity = self._with_overlaps(identity)
         is_damaged = before is not None and self._has_damaged_indexes(before)
         afresh |= is_damaged or (

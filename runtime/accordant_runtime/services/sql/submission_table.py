@@ -26,6 +26,7 @@ from typing import Final, NamedTuple
 
 from accordant_runtime.contract import Module
 from accordant_runtime.services.identity import OtherState
+from accordant_runtime.services.sql import markers
 from accordant_runtime.services.sql.database_urls import scheme
 from accordant_runtime.services.sql.outcomes import Committed, Draft, commit
 from accordant_runtime.services.sql.tables import digest, owned_table_name
@@ -179,7 +180,7 @@ class SubmissionTable:
 
     Once its instance is `known`, from an earlier run or from `open`, it is never created again.
     Opening a database that lacks that instance raises `OtherState`. Nor is it created
-    if it `is_migrated` by the application.
+    if it `is_migrated` by the application, or if it has been dropped, unless it `is_rebound`.
     """
 
     def __init__(
@@ -190,8 +191,11 @@ class SubmissionTable:
         known: str | None = None,
         *,
         is_migrated: bool = False,
+        is_rebound: bool = False,
     ) -> None:
         self._is_migrated = is_migrated
+        self._is_rebound = is_rebound
+        self._may_lack_marker = not is_migrated
         self._name = name
         self._known = known
         self._database: Database
@@ -207,9 +211,12 @@ class SubmissionTable:
 
     def open(self) -> Target:
         """Create the table unless it exists or is known, and return how to insert into it."""
-        found = self._instance()
-        self._check(found)
-        instance = found or self._transaction(self._create)
+        instance = self._instance()
+        self._check(instance)
+        lacks_marker = self._may_lack_marker and not markers.is_marked(self._database, self._name)
+        if instance is None or lacks_marker:
+            instance = self._transaction(self._create)
+        self._may_lack_marker = False
         [(schema,)] = self._query(self._dialect.schema)
         quoted = schema.replace('"', '""')
         self._known = instance
@@ -233,6 +240,8 @@ class SubmissionTable:
 
     def _create(self) -> str:
         self._database.run([(self._database.sql["alone"].format(self._name), ())])
+        if not self._is_migrated:
+            markers.mark(self._database, self._name, is_rebound=self._is_rebound)
         if instance := self._instance():
             return instance
         [exists] = self._database.run([statement(self._database, "exists", "", self._name)])
