@@ -42,10 +42,9 @@ def wait[T](
 class Blocking:
     """The methods of an `Endpoint`, for any thread but that of its event loop."""
 
-    def __init__(self, endpoint: Endpoint, *, has_services: bool = False) -> None:
+    def __init__(self, endpoint: Endpoint) -> None:
         self.id, self.module = endpoint.id, endpoint.module
         self._endpoint = endpoint
-        self._has_services = has_services
 
     def request(
         self, request: Message, *, timeout: float | None = TIMEOUT, independent: bool = False
@@ -53,7 +52,9 @@ class Blocking:
         """Make a request, and return whether a handler took it; see `Client.request`."""
         self._refuse_in_transaction(independent)
         with self._using(timeout) as left:
-            return self._run(lambda: self._endpoint.request(request, timeout=left), left)
+            return self._run(
+                lambda: self._endpoint.request(request, timeout=left, independent=True), left
+            )
 
     @overload
     def call[T](
@@ -92,11 +93,7 @@ class Blocking:
         queue: bool = False,
         independent: bool = False,
     ) -> Any:
-        """Make a request, and return the output that answers it; see `Client.call`.
-
-        Inside a transaction of Django or SQLAlchemy, a node with services raises `RequestError`.
-        With `independent`, it makes the request, whose effects no rollback undoes.
-        """
+        """Make a request, and return the output that answers it; see `Client.call`."""
         self._refuse_in_transaction(independent)
         try:
             with self._using(timeout) as left:
@@ -108,6 +105,7 @@ class Blocking:
                         timeout=left,
                         wait_if_ignored=wait_if_ignored,
                         queue=queue,
+                        independent=True,
                     ),
                     left,
                 )
@@ -117,12 +115,10 @@ class Blocking:
             raise
 
     def _refuse_in_transaction(self, independent: bool) -> None:
-        if self._has_services and not independent and open_transactions.is_in_transaction():
-            raise RequestError(
-                f"{self.id} cannot join your open transaction, so nothing was sent. Use `submit` "
-                "or `operations`, call it after the commit, or pass independent=True if its "
-                "effects may outlast a rollback"
-            )
+        """Only the caller's thread can tell, so the endpoint is told not to check again."""
+        has_services = self._endpoint._has_services
+        if has_services and not independent and open_transactions.is_in_transaction():
+            raise open_transactions.refusal(self.id)
 
     def outputs(
         self, *kinds: type, timeout: float | None = None, **options: Any

@@ -35,6 +35,10 @@ class LocalNode(Endpoint):
 
     host: Host
 
+    @property
+    def _has_services(self) -> bool:
+        return bool(self.host.options.services or self.host.service_calls.places)
+
     @abstractmethod
     async def __aenter__(self) -> Self: ...
 
@@ -132,7 +136,7 @@ class BlockingNode(Blocking):
         self, node: LocalNode, timeout: float | None = None, *, lasts: bool = True
     ) -> None:
         """A node that `lasts` is not closed at the end of a block, so it may meet a fork."""
-        super().__init__(node, has_services=bool(node.host.options.services))
+        super().__init__(node)
         if node.loop is not None:
             raise HostError(f"{node.id} was started already; call `start` again")
         self._lasts = lasts

@@ -12,6 +12,7 @@ from typing import Any, Final, Self, overload
 from accordant_runtime.calls import Calls
 from accordant_runtime.contexts import call_in_copy
 from accordant_runtime.contract import Message, Module, NodeId
+from accordant_runtime.embedding import open_transactions
 from accordant_runtime.host.application import RequestError
 from accordant_runtime.host.bridge import Where
 from accordant_runtime.host.calls.task_admission import NOT_STEPPED
@@ -55,9 +56,15 @@ class Endpoint(ABC):
     process = 0
     """The id of the process that opened it."""
 
-    async def request(self, request: Message, *, timeout: float | None = TIMEOUT) -> bool:
-        """Make a request. Once its step is durable, return whether a handler took it."""
+    async def request(
+        self, request: Message, *, timeout: float | None = TIMEOUT, independent: bool = False
+    ) -> bool:
+        """Make a request. Once its step is durable, return whether a handler took it.
+
+        `independent` is as for `call`.
+        """
         async with self._within(timeout, "did not confirm", request):
+            await self._refuse_in_transaction(independent)
             return await self._request(request)
 
     @overload
@@ -70,6 +77,7 @@ class Endpoint(ABC):
         timeout: float | None = TIMEOUT,
         wait_if_ignored: bool = False,
         queue: bool = False,
+        independent: bool = False,
     ) -> T: ...
 
     @overload
@@ -82,6 +90,7 @@ class Endpoint(ABC):
         timeout: float | None = TIMEOUT,
         wait_if_ignored: bool = False,
         queue: bool = False,
+        independent: bool = False,
     ) -> Any: ...
 
     async def call(
@@ -93,6 +102,7 @@ class Endpoint(ABC):
         timeout: float | None = TIMEOUT,
         wait_if_ignored: bool = False,
         queue: bool = False,
+        independent: bool = False,
     ) -> Any:
         """Make a request, and return the output of this node that answers it.
 
@@ -109,6 +119,9 @@ class Endpoint(ABC):
         With `queue`, the request first waits until no task with the same `by` key is running. The
         answer must then come from the task that this request starts.
 
+        Inside a transaction of Django or SQLAlchemy, a node in this process that has services
+        raises `RequestError`. With `independent`, it makes the request, which no rollback undoes.
+
         After `Unavailable`, `RequestIgnored` or `RequestError`, the request has not run. After any
         other error, it may have run.
         """
@@ -124,8 +137,19 @@ class Endpoint(ABC):
         context = copy_context()
         test = where and (lambda output: call_in_copy(context, where, translated(output, like)))
         async with self._within(timeout, "gave no answer to", request):
+            await self._refuse_in_transaction(independent)
             output = await self._call(request, kinds, test, wait_if_ignored, queue)
             return translated(output, like)
+
+    @property
+    def _has_services(self) -> bool:
+        """Whether the node runs in this process, and has services."""
+        return False
+
+    async def _refuse_in_transaction(self, independent: bool) -> None:
+        must_check = self._has_services and not independent
+        if must_check and await open_transactions.is_awaited_in_transaction():
+            raise open_transactions.refusal(self.id)
 
     def _kinds(self, given: Iterable[object]) -> tuple[type, ...]:
         """Return the module's own classes for some classes of outputs; all of them for none."""

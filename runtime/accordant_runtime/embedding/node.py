@@ -336,7 +336,7 @@ class EmbeddedNode(LocalNode):
     @property
     def blocking(self) -> Blocking:
         """The same methods for other threads."""
-        return Blocking(self, has_services=bool(self.host.options.services))
+        return Blocking(self)
 
     @property
     def backlog(self) -> int:
