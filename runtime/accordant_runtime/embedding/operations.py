@@ -61,9 +61,10 @@ def operations[T](
     With Django, each call uses the connection of its thread. With SQLAlchemy, give the `session`
     or the connection. If you give an engine instead, each call is a transaction of its own.
 
-    Raises `ConfigError`. A call that raises has had no effect. It raises `TypeError` for an
-    argument, `CallRefused` if the data rules it out, `ServiceError` if the mapping does not fit,
-    and otherwise the errors of Django or SQLAlchemy. See docs/reference/runtime/operations.md.
+    Raises `ConfigError`. A call raises `Unknown` if it cannot tell whether its own transaction has
+    committed. After any other error it has had no effect. It raises `TypeError` for an argument,
+    `CallRefused` if the data rules it out, `ServiceError` if the mapping does not fit, and
+    otherwise the errors of Django or SQLAlchemy. See docs/reference/runtime/operations.md.
     """
     module: Any = sys.modules.get(getattr(kind, "__module__", ""))
     name = getattr(kind, "_SERVICE", None)

@@ -133,9 +133,8 @@ class Borrowed(ABC):
             found = iter([*self.lender.execute(commands)] if commands else ())
         except Exception as error:
             self.lender.error = error
-            of_driver = getattr(error, "orig", None) or error.__cause__
             writes = any(text.startswith(_WRITES) for text, _ in statements)
-            raise self._failure(of_driver, is_write=writes) from error
+            raise self._failure(driver_error(error), is_write=writes) from error
         return [
             self._result(text, [row for _ in group for row in next(found)])
             for (text, _), group in zip(statements, groups, strict=True)
@@ -161,6 +160,22 @@ class Borrowed(ABC):
     def close(self) -> None:
         """Leave the connection to its owner."""
         return
+
+
+def driver_error(error: Exception) -> object:
+    """Return the error that one of Django or SQLAlchemy wraps."""
+    return getattr(error, "orig", None) or error.__cause__
+
+
+def error_fields(error: object) -> Mapping[str, str]:
+    """Return the fields of PostgreSQL's message, if the driver is pg8000."""
+    return next((one for one in getattr(error, "args", ()) if isinstance(one, dict)), {})
+
+
+def sqlstate(error: object) -> str:
+    """Return the code of a driver's error; nothing unless PostgreSQL has sent one."""
+    code = getattr(error, "sqlstate", None) or getattr(error, "pgcode", None)
+    return code or error_fields(error).get("C", "")
 
 
 @lru_cache(maxsize=4096)

@@ -27,7 +27,9 @@ from accordant_runtime.services.mapping.locking.borrowed import (
     Command,
     Duplicate,
     Rows,
+    error_fields,
     split,
+    sqlstate,
 )
 from accordant_runtime.services.mapping.locking.row_locks import array
 from accordant_runtime.services.mapping.models import Misfit
@@ -147,10 +149,8 @@ class BorrowedPostgreSQL(Borrowed):
         return [(*map(_text, row),) for row in rows]
 
     def _failure(self, error: Any, *, is_write: bool) -> Failure:
-        fields = next((one for one in getattr(error, "args", ()) if isinstance(one, dict)), {})
-        code = getattr(error, "sqlstate", None) or getattr(error, "pgcode", None)
-        code = code or fields.get("C", "")  # pg8000
-        text = str(fields.get("M", error)).partition("\n")[0]
+        code = sqlstate(error)
+        text = str(error_fields(error).get("M", error)).partition("\n")[0]
         if code in _CONFLICTS:
             return Conflict(text)
         if is_write and code and not code.startswith(_NOT_OF_ROWS):

@@ -86,9 +86,10 @@ class DirectCalls:
         guard_writes(declaration, tables)
 
     def call(self, lender: Lender, operation: str, arguments: Values) -> object:
-        """Run an operation, and return its result. If it raises, it has had no effect.
+        """Run an operation, and return its result.
 
-        Raises `CallRefused`, `ServiceError`, and the library's own errors.
+        Raises `Unknown`. With `CallRefused`, `ServiceError` or one of the library's own errors, it
+        has had no effect.
         """
         name = f"{self._declaration.name}.{operation}"
         attempts = {Conflict: _ATTEMPTS, Duplicate: 2, Outdated: _REFITS, _Restart: _ATTEMPTS}

@@ -14,6 +14,7 @@ from accordant_runtime.services.mapping.layout import MappedTable, RowId
 from accordant_runtime.services.mapping.locking.borrowed import Command, Rows
 from accordant_runtime.services.mapping.locking.deletions import Followed
 from accordant_runtime.services.mapping.locking.django_deletions import cascade
+from accordant_runtime.services.mapping.locking.own_transactions import own_transaction
 from accordant_runtime.services.mapping.models import Misfit
 from accordant_runtime.services.sql.transaction import Failure
 
@@ -55,8 +56,11 @@ class DjangoLender:
             with connection.cursor() as cursor:
                 cursor.execute("BEGIN IMMEDIATE")
         was_usable = not connection.needs_rollback
+        block = _db.transaction.atomic(self.database)
+        if connection.get_autocommit():
+            block = own_transaction(block, lambda: connection.run_commit_hooks_on_set_autocommit_on)
         try:
-            with _db.transaction.atomic(self.database):
+            with block:
                 yield
         finally:
             if was_usable and connection.needs_rollback and connection.in_atomic_block:

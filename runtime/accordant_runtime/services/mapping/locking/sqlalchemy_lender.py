@@ -15,6 +15,7 @@ from accordant_runtime.services.mapping.declared import Tables
 from accordant_runtime.services.mapping.layout import MappedTable, RowId
 from accordant_runtime.services.mapping.locking.borrowed import Command, Rows
 from accordant_runtime.services.mapping.locking.deletions import Followed
+from accordant_runtime.services.mapping.locking.own_transactions import own_transaction
 from accordant_runtime.services.mapping.locking.sqlalchemy_commits import Outcome, outcome_of
 from accordant_runtime.services.mapping.models import Misfit
 from accordant_runtime.services.mapping.sqlalchemy_tables import mappers_of, table_of
@@ -40,8 +41,8 @@ def is_async(source: object) -> bool | None:
 def lend[T](source: Any, tables: Tables, work: Callable[[SQLAlchemyLender], T]) -> T:
     """Do some work in the transaction of a source. For an engine, that is a new one."""
     if isinstance(source, _sql.Engine):
-        with source.begin() as connection:
-            return work(SQLAlchemyLender(connection, tables))
+        with source.connect() as connection:
+            return _commit_after(connection, tables, work)
     is_scoped = isinstance(source, _orm.scoped_session)
     return work(SQLAlchemyLender(source() if is_scoped else source, tables))
 
@@ -49,14 +50,18 @@ def lend[T](source: Any, tables: Tables, work: Callable[[SQLAlchemyLender], T]) 
 async def lend_async[T](source: Any, tables: Tables, work: Callable[[SQLAlchemyLender], T]) -> T:
     """Like `lend`, for an asynchronous source. Calls on the same one take turns."""
     if hasattr(source, "dispose"):  # an engine
-        async with source.begin() as connection:
-            return await lend_async(connection, tables, work)
+        async with source.connect() as connection:
+            result: T = await connection.run_sync(_commit_after, tables, work)
+        return result
     present = source() if callable(source) else source
     async with _turns.setdefault(present, asyncio.Lock()):
-        result: T = await present.run_sync(
-            lambda own: work(SQLAlchemyLender(own, tables, eager=True))
-        )
+        result = await present.run_sync(lambda own: work(SQLAlchemyLender(own, tables, eager=True)))
     return result
+
+
+def _commit_after[T](connection: Any, tables: Tables, work: Callable[[SQLAlchemyLender], T]) -> T:
+    with own_transaction(connection.begin()):
+        return work(SQLAlchemyLender(connection, tables))
 
 
 class SQLAlchemyLender:
@@ -109,17 +114,19 @@ class SQLAlchemyLender:
         if not is_open:
             # Python's sqlite3 begins only at a write. Until then, releasing a savepoint commits.
             connection.exec_driver_sql("BEGIN IMMEDIATE" if self.is_sqlite else "BEGIN")
-        if is_open or not commits_itself:
-            with connection.begin_nested():
-                yield
-            return
+        is_own = commits_itself and not is_open
+        with own_transaction(self._ending_by_sql()) if is_own else connection.begin_nested():
+            yield
+
+    @contextmanager
+    def _ending_by_sql(self) -> Iterator[None]:
         try:
             yield
-            connection.exec_driver_sql("COMMIT")
+            self._connection.exec_driver_sql("COMMIT")
             self._outcome.has_committed()
         except BaseException:
             with suppress(_sql.exc.SQLAlchemyError):  # the transaction or the connection has ended
-                connection.exec_driver_sql("ROLLBACK")
+                self._connection.exec_driver_sql("ROLLBACK")
             raise
 
     def execute(self, commands: Sequence[Command]) -> Iterator[Rows]:
