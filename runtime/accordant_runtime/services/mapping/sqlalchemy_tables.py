@@ -13,6 +13,8 @@ from functools import cached_property, partial
 from importlib import import_module
 from typing import Any, Final
 
+# It must listen before the application sets the savepoint around its first call.
+from accordant_runtime.services.mapping import sqlalchemy_savepoints  # noqa: F401
 from accordant_runtime.services.mapping.library import Session
 from accordant_runtime.services.mapping.models import (
     SESSION_ZONE,

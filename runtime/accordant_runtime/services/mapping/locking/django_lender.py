@@ -55,6 +55,8 @@ class DjangoLender:
             # Python's sqlite3 begins only at a write. Until then, releasing a savepoint commits.
             with connection.cursor() as cursor:
                 cursor.execute("BEGIN IMMEDIATE")
+        elif self.is_sqlite and connection.in_atomic_block and not connection.commit_on_exit:
+            _keep_first_savepoint(connection)
         was_usable = not connection.needs_rollback
         block = _db.transaction.atomic(self.database)
         if connection.get_autocommit():
@@ -113,6 +115,20 @@ class DjangoLender:
 
     def has_written(self, rows: Mapping[MappedTable, Mapping[RowId, bool]]) -> None:
         """Do nothing, since Django keeps no objects."""
+
+
+def _keep_first_savepoint(connection: Any) -> None:
+    """With autocommit off, it may have begun the transaction, and then its release would commit.
+
+    Nothing tells whether it has. Left as it is, it ends with the transaction in either case.
+    """
+    first = next(filter(None, connection.savepoint_ids), None)
+
+    def savepoint_commit(name: str) -> None:
+        if name != first:
+            type(connection).savepoint_commit(connection, name)
+
+    connection.savepoint_commit = savepoint_commit
 
 
 def _fail_at_exit(connection: Any) -> None:

@@ -8,7 +8,7 @@ from collections.abc import Callable, Collection, Hashable, Iterator, Mapping, S
 from contextlib import contextmanager, suppress
 from functools import lru_cache, partial
 from importlib import import_module
-from typing import Any, Final
+from typing import Any, Final, cast
 from weakref import WeakKeyDictionary
 
 from accordant_runtime.services.mapping.declared import Tables
@@ -18,6 +18,7 @@ from accordant_runtime.services.mapping.locking.deletions import Followed
 from accordant_runtime.services.mapping.locking.own_transactions import own_transaction
 from accordant_runtime.services.mapping.locking.sqlalchemy_commits import Outcome, outcome_of
 from accordant_runtime.services.mapping.models import Misfit
+from accordant_runtime.services.mapping.sqlalchemy_savepoints import release_would_commit
 from accordant_runtime.services.mapping.sqlalchemy_tables import mappers_of, table_of
 
 _sql: Final[Any] = import_module("sqlalchemy")
@@ -51,11 +52,12 @@ async def lend_async[T](source: Any, tables: Tables, work: Callable[[SQLAlchemyL
     """Like `lend`, for an asynchronous source. Calls on the same one take turns."""
     if hasattr(source, "dispose"):  # an engine
         async with source.connect() as connection:
-            result: T = await connection.run_sync(_commit_after, tables, work)
-        return result
+            return cast(T, await connection.run_sync(_commit_after, tables, work))
     present = source() if callable(source) else source
     async with _turns.setdefault(present, asyncio.Lock()):
-        result = await present.run_sync(lambda own: work(SQLAlchemyLender(own, tables, eager=True)))
+        result: T = await present.run_sync(
+            lambda own: work(SQLAlchemyLender(own, tables, eager=True))
+        )
     return result
 
 
@@ -108,6 +110,14 @@ class SQLAlchemyLender:
         if self.is_sqlite:
             commits_itself |= adapter.isolation_level is None
             is_open = self.driver.in_transaction
+            if is_open and not commits_itself and release_would_commit(connection):
+                raise Misfit(
+                    "no BEGIN has preceded the caller's savepoint, so SQLite would commit the call "
+                    "with that savepoint, and a later rollback would not undo it. Where you create "
+                    'the engine, add sqlalchemy.event.listen(engine, "begin", lambda connection: '
+                    'connection.exec_driver_sql("BEGIN IMMEDIATE")); for an AsyncEngine, give its '
+                    "`sync_engine`"
+                )
         else:
             is_open = not commits_itself or _has_begun(connection)
         self._outcome = outcome_of(connection) if is_open or not commits_itself else Outcome()
