@@ -4,7 +4,6 @@ import asyncio
 import dataclasses
 import enum
 import re
-import sys
 import time
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager, suppress
@@ -25,6 +24,7 @@ from accordant_runtime.services.mapping.models import (
     Model,
     Parent,
 )
+from accordant_runtime.services.mapping.sqlalchemy_relationships import all_mappers, no_delete
 from accordant_runtime.services.mapping.sqlalchemy_statements import (
     SQLAlchemyBuilder,
     same,
@@ -114,7 +114,7 @@ class SQLAlchemy:
             fields=fields,
             primary_key=[names[by_column[column]] for column in table.primary_key],
             no_update=_no_update(table, mappers),
-            no_delete=next(filter(None, map(_no_delete, own)), None),
+            no_delete=no_delete(table),
             hooks=[hook for one in mappers for hook in _hooks(one)],
             parents=[parent for one in own for parent in _parents(one)],
         )
@@ -335,10 +335,7 @@ def _targets(column: Any) -> list[Any]:
 
 def mappers_of(table: Any) -> list[Any]:
     """Return the mappers of a table, whose version counter also counts if only it is given."""
-    registries: Iterable[Any] = getattr(
-        sys.modules.get("sqlalchemy.orm.mapper"), "_all_registries", set
-    )()
-    return [one for registry in registries for one in registry.mappers if table in one.tables]
+    return [one for one in all_mappers() if table in one.tables]
 
 
 def _counts_itself(column: Any) -> bool:
@@ -364,28 +361,6 @@ def _parents(mapper: Any) -> Iterator[Parent]:
         is_joined, mapper = not mapper.single, mapper.inherits
         if is_joined:
             yield Parent(mapper.class_.__name__, mapper.local_table.name, mapper.columns.keys())
-
-
-def _no_delete(mapper: Any) -> str | None:
-    """A foreign key refuses to leave a related row behind. Without one, nothing would.
-
-    The public way to a relationship would configure all mappers, which fails for good if the
-    application has not imported them all yet.
-    """
-    for one in mapper._props.values():
-        if not isinstance(one, _sql.orm.RelationshipProperty) or not one.cascade.delete:
-            continue
-        name = getattr(one.argument, "__name__", str(one.argument)).rpartition(".")[2]
-        named = (other for other in mapper.registry.mappers if other.class_.__name__ == name)
-        target = one.mapper if mapper.configured else next(named, None)
-        with suppress(_sql.exc.NoReferenceError):
-            keys = (key for table in target.tables for key in table.foreign_keys) if target else ()
-            if target and not any(key.references(mapper.local_table) for key in keys):
-                return (
-                    f"the relationship {one} cascades deletions, which an operation would not do; "
-                    "keep the row, or take that cascade out"
-                )
-    return None
 
 
 def _hooks(mapper: Any) -> list[str]:
