@@ -6,11 +6,12 @@ import threading
 import time
 from concurrent.futures import Future, ThreadPoolExecutor, wait
 from contextlib import AsyncExitStack, contextmanager
+from functools import partial
 from itertools import count, product
 
 import pytest
 import sqlalchemy as sa
-from accordant_runtime import CallRefused, ServiceError
+from accordant_runtime import CallRefused, Rows, ServiceError, operations
 from accordant_runtime.services.mapping.locking import advisory, plan, row_locks, transaction
 from accordant_runtime.services.mapping.locking.habits import Habits
 from accordant_runtime.services.mapping.locking.locks import Scope
@@ -18,7 +19,9 @@ from accordant_runtime.services.sql.database import QueuedCall
 
 from tests.servers.postgresql import shared
 from tests.services.mapped.bank import FILLING, ROWS, bank, filled, store_on
-from tests.services.mapped.support import application, opened, sql, unchecked
+from tests.services.mapped.support import application, built, opened, service_in, sql, unchecked
+from tests.services.mapped.with_sqlalchemy import engine_for
+from tests.services.test_mapping import reflected
 
 pytestmark = pytest.mark.ci
 
@@ -429,3 +432,87 @@ def test_calls_on_other_keys_do_not_wait(rig):
         for operation, *arguments in calls:
             getattr(store_on(connection), operation)(*arguments)
         assert [rig.begin(rig.direct, *call).done() for call in others] == [True] * 4
+
+
+# --- several equalities ---
+
+CLAIMS = """\
+protocol Claims
+opaque Kind
+record Claim(zone: int, kind: Kind, used: int)
+service Store:
+    claims: map int to option Claim
+    public operation put(id: int, zone: int, kind: Kind): claims[id] := some Claim(zone, kind, 1)
+    public operation used(zone: int, kind: Kind): int = sum(claims[c].used for c in claims where {})
+"""
+ZONE = "claims[c].zone = zone"
+KIND = "claims[c].kind = kind"
+CLAIM = "CREATE TABLE claim (id int PRIMARY KEY, zone int, kind text, used int)"
+
+
+class Claims:
+    """A new database for the versions of that spec."""
+
+    def __init__(self):
+        self.url = shared().database()
+        self.engine = engine_for(self.url)
+        self.tables = unchecked(claims=Rows(reflected(self.url, CLAIM)["claim"]))
+
+    def version(self, *texts):
+        """Start a version, and return a function from a connection to its operations."""
+        kind = service_in(built(*map(CLAIMS.format, texts))).module.StoreOperations
+        operations(kind, self.tables, self.engine).used(0, "")
+        return partial(operations, kind, self.tables)
+
+    def kept_out(self, reader, writer):
+        """Return the new rows that must wait for a sum over the zone 1 and the kind `cpu`."""
+        waiting = []
+        with self.engine.connect() as one, self.engine.connect() as other:
+            reader(one).used(1, "cpu")
+            for row in product((1, 2), ("cpu", "disk")):
+                other.exec_driver_sql("SET LOCAL lock_timeout = '20ms'")
+                try:
+                    writer(other).put(7, *row)
+                except sa.exc.OperationalError:
+                    waiting.append(row)
+                other.rollback()
+        return waiting
+
+
+def test_the_order_of_two_equalities_does_not_change_the_locks():
+    found = []
+    for condition in f"{ZONE} and {KIND}", f"{KIND} and {ZONE}":
+        claims = Claims()
+        store = claims.version(condition)
+        found.append(claims.kept_out(store, store))
+    assert found[0] == found[1]
+    assert (1, "cpu") in found[0]
+    assert (2, "disk") not in found[0]
+
+
+@pytest.mark.parametrize("order", [1, -1], ids=["more", "fewer"])
+def test_versions_that_select_by_other_columns_exclude_each_other(order):
+    before, after = [ZONE, f"{KIND} and {ZONE}"][::order]
+    claims = Claims()
+    old, new = claims.version(before), claims.version(after, before)
+    of_zone, of_both = [old, new][::order]
+    assert {(1, "cpu"), (1, "disk")} <= {*claims.kept_out(of_zone, of_both)}
+    assert (1, "cpu") in claims.kept_out(of_both, of_zone)
+
+
+def test_a_running_process_follows_the_locks_that_another_has_stored():
+    claims = Claims()
+    store = claims.version(f"{KIND} and {ZONE}")
+    identity = "SELECT value FROM claims__store WHERE id = 'identity'"
+    stored = json.loads(sql(claims.url, identity)[0][0])
+    for listed, expected in [
+        (["zone"], [(1, "cpu"), (1, "disk")]),
+        (["kind", ["kind", "zone"]], [(1, "cpu")]),
+        ([["kind", "zone"], ["kind", "unmapped"]], [*product((1, 2), ("cpu", "disk"))]),
+    ]:
+        stored["founding"]["locked values"] = json.dumps({"claim": listed})
+        with application(claims.url) as other:
+            text = "UPDATE claims__store SET value = %s WHERE id = 'identity'"
+            other.execute(text, [json.dumps(stored, separators=(",", ":"))])
+        store(claims.engine).used(0, "")
+        assert claims.kept_out(store, store) == expected

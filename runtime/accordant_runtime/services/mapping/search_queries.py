@@ -6,6 +6,7 @@ which the row matches becomes a query with the path's tests, in the order of the
 """
 
 import operator
+from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from functools import reduce
 from types import FunctionType
@@ -48,6 +49,8 @@ _SIGNS: Final = {
 }
 _OPPOSITES: Final = {"=": "<>", ">=": "<"}
 
+type Group = tuple[MappedTable, *tuple[Column, ...]]
+
 
 class Alternative(NamedTuple):
     """Some matching rows: those `where` conditions hold. Their `order` depends on `sorted_by`.
@@ -89,8 +92,8 @@ class Translator:
     """Translates the searches of one `index`, whose `source` is in the `table`.
 
     `columns` are those that its searches test or sort by, in the best order for an index. They
-    select rows by the values in the columns `selected_by`. If it `is_exact`, SQL can make all their
-    tests.
+    select rows by the values in some `groups` of a table's columns, and `selected_by` has the best
+    column of each. If it `is_exact`, SQL can make all their tests.
     """
 
     def __init__(
@@ -105,21 +108,27 @@ class Translator:
         self._variables = variables
         self.columns: list[Column] = []
         self.is_exact = True
-        given: list[tuple[UnknownRow, Column]] = []
-        constant: list[Column] = []
+        given: list[Group] = []
+        constant: list[Group] = []
         for tests, entry in symbolic.paths(self.table, self._entry):
             if entry is not None:
                 self._note_columns(tests, entry)
-                given += filter(None, map(symbolic.origin, _flattened(entry[0])))
-                constant += equations(tests)
-        self.selected_by = [(self.table, column) for column in constant[:1]]
-        if given:
-            row, column = min(given, key=lambda one: len(one[0].joins))
+                given += self._groups_of(entry[0])
+                constant += ((self.table, column) for column in equations(tests))
+        self.groups = [*dict.fromkeys(given or constant)]
+        self.selected_by = [(table, _best(table, columns)) for table, *columns in self.groups]
+
+    def _groups_of(self, values: Sequence[Any]) -> Iterator[Group]:
+        """Yield the columns that have some values, and the foreign keys that lead to their rows."""
+        by_row: dict[UnknownRow, dict[Column, None]] = defaultdict(dict)
+        for row, column in filter(None, map(symbolic.origin, _flattened(values))):
+            by_row[row][column] = None
+        for row in [one for one in by_row if not one.joins] or by_row:
             tables = self.table, *(join.table for join in row.joins)
-            links = zip(tables, row.joins, strict=False)
-            foreign = ((own, one.columns) for own, one in links if [*one.columns] != own.key)
-            self.selected_by = [(own, column) for own, columns in foreign for column in columns]
-            self.selected_by.append((row.table, column))
+            for table, join in zip(tables, row.joins, strict=False):
+                if [*join.columns] != table.key:
+                    yield from ((table, column) for column in join.columns)
+            yield row.table, *by_row[row]
 
     def matching(self, query: Query) -> list[tuple[list[Test], list[Any]]]:
         """Return the tests and the key of each path that matches. It may raise anything."""
@@ -183,6 +192,11 @@ class Translator:
         if not is_last:
             key = self.table.dialect.sorted(column.field, column.places)
         return Order(key, is_descending != (factor < 0))
+
+
+def _best(table: MappedTable, columns: Sequence[Column]) -> Column:
+    indexed = table.stored.indexed
+    return min(columns, key=lambda one: (one.stored.name not in indexed, one.stored.name))
 
 
 def _without_hashing(method: FunctionType) -> FunctionType:

@@ -106,9 +106,10 @@ def _is_added(table: MappedTable, where: Where, test: Plain) -> bool:
 
 
 def _joins(table: MappedTable, paths: Paths) -> Iterable[Join]:
-    """Return the joins that a query can follow back."""
-    joins = dict.fromkeys(test.join for test in paths[0] if isinstance(test, Within))
-    return (one for one in joins if [*one.columns] == table.key or len(one.columns) == 1)
+    """Return the joins that a query can follow back, in an order that is not that of the tests."""
+    joins = {test.join for test in paths[0] if isinstance(test, Within)}
+    usable = (one for one in joins if [*one.columns] == table.key or len(one.columns) == 1)
+    return sorted(usable, key=lambda one: (one.table.stored.sql, one.columns[0].stored.name))
 
 
 def _inner(join: Join, paths: Paths) -> Paths:

@@ -152,13 +152,13 @@ class LockingTransaction(MappedTransaction):
 
     def selecting(self, table: MappedTable, *alternatives: Mapping[Column, Any]) -> None:
         """Keep other calls from changing what a query finds."""
-        locked = self.scopes.locked_columns(table)
         needs = []
         for equal in alternatives:
-            column = next((one for one in equal if one in locked), None)
-            needs.append(Need(self.scopes.of_columns(table), (), is_exclusive=column is None))
-            if column is not None:
-                needs.append(Need(self.scopes.of_columns(table, column), (equal[column],)))
+            group = self.scopes.narrowest(table, equal)
+            needs.append(Need(self.scopes.of_columns(table), (), is_exclusive=not group))
+            if group:
+                values = tuple([equal[column] for column in group])
+                needs.append(Need(self.scopes.of_columns(table, *group), values))
             if table.guard and table.guard.column in equal:
                 needs.append(Need(table.guard, (equal[table.guard.column],)))
         self.lock(needs)
@@ -221,12 +221,12 @@ class LockingTransaction(MappedTransaction):
         whole = self.scopes.of_columns(table)
         yield Need(whole, (), is_exclusive=False)
         for row in filter(None, (before, after)):
-            for column in self.scopes.locked_columns(table):
-                need = Need(whole, ())  # if the value is unknown
-                if column is not None:
+            for group in self.scopes.locked_groups(table):
+                need = Need(whole, ())  # if a value is unknown
+                if group is not None:
                     with suppress(Violation):
-                        values = (table.read(row, column),)
-                        need = Need(self.scopes.of_columns(table, column), values, False)
+                        values = tuple([table.read(row, column) for column in group])
+                        need = Need(self.scopes.of_columns(table, *group), values, False)
                 yield need
             if table.guard and (value := table.read(row, table.guard.column)) is not None:
                 yield Need(table.guard, (value,))
