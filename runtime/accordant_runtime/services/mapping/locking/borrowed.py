@@ -30,6 +30,9 @@ _WRITES: Final = ("INSERT", "UPDATE", "DELETE", WRITING_BLOCK)
 
 type Rows = Sequence[Sequence[Any]]
 
+type Written = Mapping[MappedTable, Mapping[RowId, bool]]
+"""The rows that a call writes, each with whether it exists afterwards."""
+
 
 class Command(NamedTuple):
     """A statement with one of the `values` between each two of its `pieces`."""
@@ -82,8 +85,11 @@ class Lender(Protocol):
     ) -> Followed:
         """See to what refers to rows before they are deleted, apart from the mapped `models`."""
 
-    def has_written(self, rows: Mapping[MappedTable, Mapping[RowId, bool]]) -> None:
-        """Note the rows that a call has written, each with whether it still exists."""
+    def will_write(self, rows: Written) -> None:
+        """Note the rows that a call is about to write."""
+
+    def has_written(self, rows: Written) -> None:
+        """Note the rows that a call has written."""
 
 
 class Borrowed(ABC):

@@ -220,6 +220,7 @@ class _Worker(LockingTransactions):
         return outcome
 
     def _before_writes(self) -> None:
+        self.borrowed.lender.will_write(self._written)
         deleted = {
             table: gone
             for table, rows in self._written.items()

@@ -11,7 +11,7 @@ from accordant_runtime.services.connection import ServiceError
 from accordant_runtime.services.mapping.declared import Tables
 from accordant_runtime.services.mapping.django_models import alias_of
 from accordant_runtime.services.mapping.layout import MappedTable, RowId
-from accordant_runtime.services.mapping.locking.borrowed import Command, Rows
+from accordant_runtime.services.mapping.locking.borrowed import Command, Rows, Written
 from accordant_runtime.services.mapping.locking.deletions import Followed
 from accordant_runtime.services.mapping.locking.django_deletions import cascade
 from accordant_runtime.services.mapping.locking.own_transactions import own_transaction
@@ -113,7 +113,10 @@ class DjangoLender:
         """Follow `on_delete` for rows that are about to be deleted."""
         return cascade(self.database, rows, models)
 
-    def has_written(self, rows: Mapping[MappedTable, Mapping[RowId, bool]]) -> None:
+    def will_write(self, rows: Written) -> None:
+        """Do nothing, since Django keeps no objects."""
+
+    def has_written(self, rows: Written) -> None:
         """Do nothing, since Django keeps no objects."""
 
 

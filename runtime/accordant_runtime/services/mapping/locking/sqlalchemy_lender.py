@@ -13,10 +13,11 @@ from weakref import WeakKeyDictionary
 
 from accordant_runtime.services.mapping.declared import Tables
 from accordant_runtime.services.mapping.layout import MappedTable, RowId
-from accordant_runtime.services.mapping.locking.borrowed import Command, Rows
+from accordant_runtime.services.mapping.locking.borrowed import Command, Rows, Written
 from accordant_runtime.services.mapping.locking.deletions import Followed
 from accordant_runtime.services.mapping.locking.own_transactions import own_transaction
 from accordant_runtime.services.mapping.locking.sqlalchemy_commits import Outcome, outcome_of
+from accordant_runtime.services.mapping.locking.sqlalchemy_objects import Objects
 from accordant_runtime.services.mapping.models import Misfit
 from accordant_runtime.services.mapping.sqlalchemy_savepoints import release_would_commit
 from accordant_runtime.services.mapping.sqlalchemy_tables import mappers_of, table_of
@@ -25,8 +26,6 @@ _sql: Final[Any] = import_module("sqlalchemy")
 _orm: Final[Any] = import_module("sqlalchemy.orm")
 _SYNCHRONOUS: Final = (_orm.Session, _orm.scoped_session, _sql.Connection, _sql.Engine)
 _ASYNCHRONOUS: Final = ("AsyncSession", "async_scoped_session", "AsyncConnection", "AsyncEngine")
-_IN_SAVEPOINTS: Final = "accordant.in_savepoints"
-"""The key in a session's `info` of the tables that calls have written inside its savepoints."""
 
 _turns: Final = WeakKeyDictionary[Any, asyncio.Lock]()
 """The calls on an asynchronous session or connection take turns."""
@@ -74,12 +73,12 @@ class SQLAlchemyLender:
 
     def __init__(self, source: Any, tables: Tables, *, eager: bool = False) -> None:
         models = [rows.model for rows in tables.variables.values()]
-        self._eager = eager
-        self._session = source if isinstance(source, _orm.Session) else None
-        if self._session is not None:
-            bind = _bind_of(source, models)
-            source.flush()
-            source = source.connection({"bind": bind})
+        self._objects: Objects | None = None
+        if isinstance(session := source, _orm.Session):
+            bind = _bind_of(session, models)
+            session.flush()
+            source = session.connection({"bind": bind})
+            self._objects = Objects(session, source, eager=eager)
         self._connection = source
         if source.dialect.name not in ("sqlite", "postgresql"):
             raise Misfit("its tables must be in PostgreSQL or SQLite")
@@ -159,29 +158,16 @@ class SQLAlchemyLender:
         """Leave all to the database's foreign keys, as a `delete` of SQLAlchemy Core does."""
         return Followed({table.stored.own_name.lower() for table in rows})
 
-    def has_written(self, rows: Mapping[MappedTable, Mapping[RowId, bool]]) -> None:
-        """Expire the session's objects for those rows, and its relationships to their tables."""
-        session = self._session
-        if session is None or not rows:
-            return
-        tables = {table.stored.own_name for table in rows}
-        if session.in_nested_transaction():
-            if _IN_SAVEPOINTS not in session.info:
-                _sql.event.listen(session, "after_soft_rollback", _expire_undone)
-            session.info.setdefault(_IN_SAVEPOINTS, set()).update(tables)
-        outdated: list[tuple[Any, list[str] | None]] = []
-        for instance in session.identity_map.values():
-            state = _sql.inspect(instance)
-            exists = [found for table in rows for found in _written(state, table, rows[table])]
-            if exists and not all(exists):
-                outdated.append((instance, None))
-            elif names := [*(_loaded(state) if exists else _related(state, tables))]:
-                outdated.append((instance, names))
-        for instance, stale in outdated:
-            if self._eager and stale:
-                session.refresh(instance, stale)
-            else:
-                session.expire(instance, stale)
+    def will_write(self, rows: Written) -> None:
+        """Find the session's objects that depend on what those rows have now."""
+        if self._objects is not None:
+            self._objects.find(rows)
+
+    def has_written(self, rows: Written) -> None:
+        """Expire the session's objects for those rows, and its relationships to them."""
+        if self._objects is not None and rows:
+            self._objects.find(rows)
+            self._objects.expire(rows)
 
 
 def _bind_of(session: Any, models: Sequence[Any]) -> Any:
@@ -203,48 +189,6 @@ def _has_begun(connection: Any) -> bool:
     connection.exec_driver_sql("SELECT set_config('accordant.begun', 'on', true)")
     found = connection.exec_driver_sql("SELECT current_setting('accordant.begun', true)")
     return bool(found.scalar() == "on")
-
-
-def _expire_undone(session: Any, _: object) -> None:
-    """When a savepoint is rolled back, a session expires only what it has written itself."""
-    tables = session.info.get(_IN_SAVEPOINTS, ())
-    for instance in session.identity_map.values():
-        state = _sql.inspect(instance)
-        if any(one.name in tables for one in state.mapper.tables):
-            session.expire(instance)
-        elif names := [*_related(state, tables)]:
-            session.expire(instance, names)
-
-
-def _written(state: Any, table: MappedTable, rows: Mapping[RowId, bool]) -> list[bool]:
-    """Return whether an object's row still exists, if it may have been written."""
-    mapper = state.mapper
-    own = [one for one in mapper.tables if one.name == table.stored.own_name]
-    if not own:
-        return []
-    try:
-        columns = {one.name: one for one in own[0].columns}
-        attributes = (mapper.get_property_by_column(columns[c.stored.name]) for c in table.key)
-        values = [state.dict[one.key] for one in attributes]
-        wires = [
-            table.dialect.wire(c.field.to_driver(v)) for c, v in zip(table.key, values, strict=True)
-        ]
-        row_id = tuple([column.decode(wire) for column, wire in zip(table.key, wires, strict=True)])
-    except Exception:  # its key is not loaded, or its type raises anything
-        return [*rows.values()]
-    return [rows[row_id]] if row_id in rows else []
-
-
-def _loaded(state: Any) -> Iterator[str]:
-    return (one.key for one in state.mapper.attrs if one.key in state.dict)
-
-
-def _related(state: Any, tables: Collection[str]) -> Iterator[str]:
-    """Yield the loaded collections and references whose members some tables decide."""
-    for one in state.mapper.relationships:
-        deciding = () if one.direction is _orm.MANYTOONE else (*one.mapper.tables, one.secondary)
-        if one.key in state.dict and any(getattr(t, "name", None) in tables for t in deciding):
-            yield one.key
 
 
 @lru_cache(maxsize=4096)
