@@ -7,7 +7,7 @@ import accordant
 import pytest
 import sqlalchemy as sa
 from accordant.emit.indexing.scans import scans
-from accordant_runtime import CallRefused, operations
+from accordant_runtime import CallRefused, Rows, operations
 from accordant_runtime.services.mapping import queries
 
 from tests.compiling import compile_text
@@ -15,7 +15,7 @@ from tests.features.data.tools import validation
 from tests.servers.postgresql import shared
 from tests.services import test_mapping
 from tests.services.mapped import boards
-from tests.services.mapped.support import built, opened, service_in, sql
+from tests.services.mapped.support import built, opened, service_in, sql, unchecked
 from tests.services.mapped.with_sqlalchemy import engine_for
 
 url = test_mapping.url
@@ -163,6 +163,68 @@ def test_a_time_of_day_counts_milliseconds(url, engine):
     sql(url, "UPDATE card SET at = '08:20:00' WHERE id = 1")
     assert [store.late("a", n) for n in (-1, 1, 2, 3)] == [True, True, False, False]
     assert [store.earliest("a", n) for n in (29_999_999, 30_000_000)] == [1, 9]
+
+
+# --- lookups after a scan ---
+
+VOTES = """\
+protocol Votes
+service Store:
+    author: map int to option int
+    rank: map int to int
+    votes: map int to map int to option int
+    likes: map int to set int
+    own: map int to map int to option int
+    public operation keep(p: int, n: int): own[p][n] := some n
+    public operation by_first(n: int): int = size({p in author where n in votes[p]})
+    public operation by_second(n: int): int = size({p in author where p in votes[n]})
+    public operation twice(n: int): int = size({p in author where n in votes[p] or 1 in votes[p]})
+    public operation by_both(n: int): int = size({p in author where author[p] in votes[p]})
+    public operation in_set(n: int): int = size({p in author where n in likes[p]})
+    public operation chain(n: int): int = size({p in author where n in votes[rank[author[p]]]})
+    public operation unmapped(n: int): int = size({p in author where n in own[p] or 1 in own[p]})
+"""
+LOOKUPS = "by_first", "by_second", "twice", "by_both", "in_set", "chain", "unmapped"
+
+
+@pytest.mark.ci
+def test_the_round_trips_after_a_scan_do_not_grow_with_the_rows():
+    url = shared().database()
+    found = test_mapping.reflected(
+        url,
+        "CREATE TABLE post (id int PRIMARY KEY, author int NOT NULL)",
+        "CREATE TABLE person (id int PRIMARY KEY, rank int NOT NULL)",
+        "CREATE TABLE vote (post int, voter int, votes int NOT NULL, PRIMARY KEY (post, voter))",
+        "CREATE TABLE liked (post int, voter int, PRIMARY KEY (post, voter))",
+    )
+    tables = unchecked(
+        author=Rows(found["post"]),
+        rank=Rows(found["person"]),
+        votes=Rows(found["vote"]),
+        likes=Rows(found["liked"]),
+    )
+    engine = engine_for(url)
+    store = operations(service_in(built(VOTES)).module.StoreOperations, tables, engine)
+    sent = []
+    sa.event.listen(engine, "before_cursor_execute", lambda *event: sent.append(event[2]))
+    store.by_first(3)
+    sql(url, "INSERT INTO vote VALUES (2, 3, 1), (3, 4, 1), (5, 1005, 1), (2002, 3, 1)")
+
+    def round_trips(first, last):
+        rows = f"FROM generate_series({first}, {last}) AS n"
+        sql(
+            url,
+            f"INSERT INTO post SELECT n, 1000 + n {rows}",
+            f"INSERT INTO person SELECT 1000 + n, 2000 + n {rows}",
+        )
+        for name, answer in zip(LOOKUPS, (1, 1, 1, 1, 0, 1, 0), strict=True):
+            sent.clear()
+            assert getattr(store, name)(3) == answer, name
+            yield name, len(sent)
+
+    dict(round_trips(1, 6))  # the first call of an operation plans no locks
+    few, many = dict(round_trips(7, 50)), dict(round_trips(51, 100))
+    assert [name for name in LOOKUPS if many[name] > few[name]] == []
 
 
 # --- the compiler ---

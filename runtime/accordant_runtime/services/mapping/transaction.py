@@ -4,15 +4,16 @@ A row is decoded only when an operation needs it. So one that does not fit the s
 that use it, and no others.
 """
 
-from collections import defaultdict, deque
+from collections import defaultdict
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from contextlib import suppress
-from typing import Any, Final
+from typing import Any
 
 from accordant_runtime.services.lazy_variables import ABSENT
 from accordant_runtime.services.mapping import queries
 from accordant_runtime.services.mapping.columns import Column
 from accordant_runtime.services.mapping.dialect import Row
+from accordant_runtime.services.mapping.guesses import Guesses
 from accordant_runtime.services.mapping.layout import MappedTable, RowId, Variable
 from accordant_runtime.services.mapping.numbers import Numbers, refuse_uuid
 from accordant_runtime.services.sql.tables import Keys, Table
@@ -26,8 +27,6 @@ from accordant_runtime.services.sql.transaction import (
 )
 from accordant_runtime.types import Shape
 
-_KEPT_GROUPS: Final = 8
-
 
 class MappedTransaction(Transaction):
     """The rows that a transaction has read, also of the mapped `variables`.
@@ -40,8 +39,7 @@ class MappedTransaction(Transaction):
         self._variables = variables
         self._rows: dict[MappedTable, dict[RowId, Row | None]] = defaultdict(dict)
         self._scans: dict[tuple[str, Keys], dict[Keys, Any]] = {}
-        self._groups: deque[tuple[MappedTable, Collection[RowId]]] = deque(maxlen=_KEPT_GROUPS)
-        self._missed: set[object] = set()
+        self._guesses = Guesses(self.seen_with)
         self.numbers = Numbers(variables, self.row)
         self.opening: list[tuple[Statement, Result]] = []
 
@@ -64,31 +62,36 @@ class MappedTransaction(Transaction):
 
     def see_group(self, table: MappedTable, row_ids: Collection[RowId]) -> None:
         """Note rows that belong together: code that follows one's reference may follow all."""
-        self._groups.appendleft((table, row_ids))
+        rows = [*filter(None, map(self._rows[table].get, row_ids))]
 
-    def seen_with(self, value: object, shape: Shape | None = None) -> list[Any]:
-        """Return the values of a shape in a group that has some value."""
-        for table, row_ids in self._groups:
-            rows = [*filter(None, map(self._rows[table].get, row_ids))]
-            for column in (one for one in table.positions if one.shape == shape):
-                with suppress(Violation):
-                    if value in (near := {table.read(row, column) for row in rows}):
-                        return [*near - {None}]
-        return super().seen_with(value, shape)
+        def columns(shape: Shape) -> list[list[Any]]:
+            alike = (column for column in table.positions if column.shape == shape)
+            return [[_readable(table, row, column) for row in rows] for column in alike]
+
+        self._guesses.see(columns, len(rows))
+
+    def see(self, shapes: Sequence[Shape], rows: Sequence[Keys]) -> None:
+        """Like `see_group`, for the service's own rows."""
+
+        def columns(shape: Shape) -> list[list[Any]]:
+            return [[row[at] for row in rows] for at, own in enumerate(shapes) if own == shape]
+
+        super().see(shapes, rows)
+        self._guesses.see(columns, len(rows))
 
     def _guess(self, table: MappedTable, row_id: RowId) -> None:
         """Before an unknown row is read, read those that a loop will look up next."""
         if row_id not in self._rows[table]:
-            self.load(table, self._alike(table, [column.shape for column in table.key], row_id))
+            likely = self._guesses.after(table, [column.shape for column in table.key], row_id)
+            self.load(table, likely)
+            self.see_group(table, likely)
 
-    def _alike(self, table: object, shapes: Sequence[Shape], keys: Keys) -> list[Keys]:
-        """Return the keys that were seen with some. The first lookup in a table shows no loop."""
-        if table in self._missed:
-            for at, (shape, key) in enumerate(zip(shapes, keys, strict=False)):
-                if near := self.seen_with(key, shape):
-                    return [(*keys[:at], one, *keys[at + 1 :]) for one in near]
-        self._missed.add(table)
-        return []
+    def _need(self, read: Read) -> Any:
+        """The same for the service's own tables."""
+        table, keys, _, ends = read
+        if not self._has(read) and (likely := self._guesses.after((table, ends), table.keys, keys)):
+            self.read(Read(table, one, ends=ends) for one in likely)
+        return super()._need(read)
 
     def keep(self, table: MappedTable, row: Row) -> RowId:
         """Remember a row that a query has returned, and return its key. Raises `Violation`."""
@@ -126,9 +129,8 @@ class MappedTransaction(Transaction):
                 for page in queries.pages(variable.table, variable.shares(prefix))
                 for row in page
             }
-            if prefix:
-                found = self._scans[variable.name, prefix]
-                self.see_group(variable.table, [*map(variable.row_id, found)])
+            found = self._scans[variable.name, prefix]
+            self.see_group(variable.table, [*map(variable.row_id, found)])
         return self._scans[variable.name, prefix]
 
     def read(self, reads: Iterable[Read], first: Sequence[Statement] = ()) -> list[Result]:
@@ -176,3 +178,10 @@ class MappedTransaction(Transaction):
         if row is None:
             queries.refuse_other_forms(table, dict(zip(table.key, row_id, strict=True)))
         self._rows[table][row_id] = row
+
+
+def _readable(table: MappedTable, row: Row, column: Column) -> Any:
+    """A value that does not fit counts only if an operation uses it."""
+    with suppress(Violation):
+        return table.read(row, column)
+    return None

@@ -171,7 +171,7 @@ class LockingTransaction(MappedTransaction):
 
     def _likely(self, table: Table, keys: Keys, *_: object) -> list[Keys]:
         """Any further guess would lock rows in vain."""
-        return self._alike(table, table.keys, keys)
+        return []
 
     def writing(
         self,
