@@ -135,6 +135,7 @@ def test_a_session_is_flushed_before_and_expired_afterwards(engine):
 def test_a_session_forgets_a_call_whose_savepoint_is_rolled_back(engine):
     with Session(engine) as session:
         ann = session.get(Wallet, "ann")
+        store_on(session).has("r")  # so that SQLite's transaction begins before the savepoint
         savepoint = session.begin_nested()
         assert store_on(session).move("r", "ann", "bob", 7)
         bob = session.get(Wallet, "bob")
