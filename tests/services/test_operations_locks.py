@@ -479,15 +479,11 @@ class Claims:
         return waiting
 
 
-def test_the_order_of_two_equalities_does_not_change_the_locks():
-    found = []
-    for condition in f"{ZONE} and {KIND}", f"{KIND} and {ZONE}":
-        claims = Claims()
-        store = claims.version(condition)
-        found.append(claims.kept_out(store, store))
-    assert found[0] == found[1]
-    assert (1, "cpu") in found[0]
-    assert (2, "disk") not in found[0]
+@pytest.mark.parametrize("tests", [(ZONE, KIND), (KIND, ZONE)], ids=["zone", "kind"])
+def test_two_equalities_lock_their_combination_in_either_order(tests):
+    claims = Claims()
+    store = claims.version(" and ".join(tests))
+    assert claims.kept_out(store, store) == [(1, "cpu")]
 
 
 @pytest.mark.parametrize("order", [1, -1], ids=["more", "fewer"])

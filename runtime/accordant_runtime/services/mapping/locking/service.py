@@ -16,9 +16,8 @@ from accordant_runtime.contract import Role
 from accordant_runtime.services.declaration import Declaration, Ran
 from accordant_runtime.services.engines.overlaps import Way
 from accordant_runtime.services.indexing.indexes import Searcher
-from accordant_runtime.services.mapping.columns import Column
 from accordant_runtime.services.mapping.connection import MappedTransactions
-from accordant_runtime.services.mapping.layout import MappedTable, columns_of
+from accordant_runtime.services.mapping.layout import columns_of
 from accordant_runtime.services.mapping.locking.advisory import AdvisoryLocks
 from accordant_runtime.services.mapping.locking.habits import Habits
 from accordant_runtime.services.mapping.locking.locks import Scopes, with_locked_values
@@ -31,6 +30,7 @@ from accordant_runtime.services.mapping.locking.plan import (
 )
 from accordant_runtime.services.mapping.locking.row_locks import RowLocks
 from accordant_runtime.services.mapping.locking.transaction import LockingTransaction
+from accordant_runtime.services.mapping.search_queries import Group
 from accordant_runtime.services.sql.database import Answers, Begun, Effects, QueuedCall, SeenDraft
 from accordant_runtime.services.sql.transaction import (
     Conflict,
@@ -72,15 +72,15 @@ class LockingTransactions(MappedTransactions):
         after = super()._with_mapping(before, after)
         is_newest = after.versions[-1] == self._declaration.module.SPEC_SHA256
         if is_newest and not self.is_other_tenant:
-            return with_locked_values(after, self._selecting_columns())
+            return with_locked_values(after, self._selecting_groups())
         return after
 
-    def _selecting_columns(self) -> Iterator[tuple[MappedTable, Column]]:
+    def _selecting_groups(self) -> Iterator[Group]:
         for scan in self._usage.scans:
             if scan.keys and (variable := self._variables.get(scan.variable)):
                 yield variable.table, next(columns_of(variable.keys[0]))
         for translator in self._translators.values():
-            yield from translator.selected_by
+            yield from translator.groups
 
     def _prepare(self) -> None:
         super()._prepare()
