@@ -2,7 +2,7 @@
 
 import pytest
 import sqlalchemy as sa
-from accordant_runtime import Rows, ServiceError, operations
+from accordant_runtime import CallRefused, Rows, ServiceError, operations
 from sqlalchemy.orm import backref, declarative_base, relationship
 
 from tests.services import test_mapping
@@ -103,6 +103,38 @@ def test_a_node_is_refused_too(url):
 @pytest.mark.parametrize("link", LINKS)
 def test_a_foreign_key_allows_deletions(file, link):
     Docs(*LINKS[link], keys=True).create(file).remove(file)
+
+
+@pytest.mark.regression
+def test_only_the_foreign_key_in_the_database_counts(url):
+    Docs(*LINKS["parent"]).create(url)
+    with pytest.raises(ServiceError, match=r"no foreign key on notes\.doc in the database"):
+        Docs(*LINKS["parent"], keys=True).remove(url)
+    sql(url, *(f"DROP TABLE {name}" for name in ("links", "notes", "docs")))
+    Docs(*LINKS["parent"], keys=True).create(url)
+    Docs(*LINKS["parent"]).remove(url)
+
+
+@pytest.mark.regression
+def test_the_children_of_a_row_that_the_database_deletes_count_too(url):
+    docs = Docs(*LINKS["parent"], keys=True)
+    [key] = docs.models["Note"].__table__.c.doc.foreign_keys
+    key.constraint.ondelete = "CASCADE"
+
+    class Reply(docs.base):
+        __tablename__ = "replies"
+        id = sa.Column(sa.Integer, primary_key=True)
+        to = sa.Column(sa.Integer)
+        note = relationship("Note", primaryjoin="Note.id == foreign(Reply.to)")
+
+    with pytest.raises(ServiceError, match=r"Reply\.note has no foreign key"):
+        docs.create(url).remove(url)
+
+
+@pytest.mark.regression
+def test_a_relationship_to_a_class_that_is_not_imported_refuses_deletions(file):
+    with pytest.raises(CallRefused, match="import all models"):
+        Docs("Doc", "Draft", {}).create(file).remove(file)
 
 
 def test_rows_that_are_only_viewed_may_stay(file):

@@ -220,8 +220,8 @@ def _row_after(
                 table.described(row_id),
             )
         if not unsaved:
-            if row is not None and table.no_delete:
-                raise Violation(table.no_delete, table.described(row_id))
+            if row is not None and (reason := table.no_delete or table.unknown_children):
+                raise Violation(reason, table.described(row_id))
             return None
     if row is None:
         return _new_row(table, row_id, writes)

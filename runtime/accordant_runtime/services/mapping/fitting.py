@@ -88,6 +88,7 @@ def fit(
     for table in tables:
         _restrict_by_parents(table, fitter.models[table], tables)
         relations.restrict(table)
+        relations.restrict_by_children(table, fitter.models[table])
         own = {name for variable in table.variables for name in given[variable.name].accept}
         _restrict_by_hooks(table, fitter.models[table], own)
     relations.check_other_triggers(tables, dialect.triggers(None))
@@ -494,6 +495,7 @@ def _plan_changes(table: MappedTable, models: Sequence[Model]) -> None:
     for model in models:
         table.no_update = table.no_update or model.no_update
         table.no_delete = table.no_delete or model.no_delete
+        table.unknown_children = table.unknown_children or model.unknown_children
         for field in _unmapped(table, model):
             if field.is_counter and not (field.on_update or field.has_sql_update):
                 table.no_update = (

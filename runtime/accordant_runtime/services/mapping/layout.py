@@ -142,7 +142,8 @@ class MappedTable:
     sets in an update. A row that was read ends with its `counter`, if that is among them.
 
     `no_insert`, `no_update` and `no_delete` say why no row can be created, changed or deleted, if
-    that is so. A write may change the `reached` tables.
+    that is so. `unknown_children` refuses only a deletion, and not the start. A write may change
+    the `reached` tables.
 
     If operations draw its keys from the database, `next_number` is the query for one.
     """
@@ -158,6 +159,7 @@ class MappedTable:
     no_insert: str | None = None
     no_update: str | None = None
     no_delete: str | None = None
+    unknown_children: str | None = None
     reached: set[TableName] = field(default_factory=set)
     next_number: Statement | None = None
     guard: Guard | None = None

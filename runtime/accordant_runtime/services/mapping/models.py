@@ -1,6 +1,6 @@
 """What the mapping needs to know of a model. A `Library` provides it."""
 
-from collections.abc import Callable, Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from enum import Enum
 from typing import Any, Final, NamedTuple
@@ -90,12 +90,22 @@ class Parent(NamedTuple):
     fields: Collection[str]
 
 
+class Children(NamedTuple):
+    """The rows of a `table` whose `columns` name their parent, as a `relationship` says."""
+
+    relationship: str
+    schema: str | None
+    table: str
+    columns: Sequence[str]
+
+
 @dataclass(frozen=True, kw_only=True)
 class Model:
     """A `table`, with its `fields` by each name that the user may write.
 
     `no_update` and `no_delete` say why such a statement would break a rule of the model, if that is
-    so. `hooks` names the code that its library would run for a write.
+    so. `hooks` names the code that its library would run for a write. `children_of` takes the name
+    of this table or another. `unknown_children` says why it may miss some, if that is so.
     """
 
     name: str
@@ -107,3 +117,5 @@ class Model:
     no_delete: str | None = None
     hooks: Sequence[str] = ()
     parents: Sequence[Parent] = ()
+    children_of: Callable[[str], Iterable[Children]] = lambda _: ()
+    unknown_children: str | None = None

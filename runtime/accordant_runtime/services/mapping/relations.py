@@ -18,7 +18,7 @@ from typing import Final, NamedTuple
 from accordant_runtime.services.mapping.columns import Column
 from accordant_runtime.services.mapping.dialect import Dialect, TableName, Trigger, Use
 from accordant_runtime.services.mapping.layout import MappedTable
-from accordant_runtime.services.mapping.models import Misfit
+from accordant_runtime.services.mapping.models import Children, Misfit, Model
 from accordant_runtime.types import OpaqueShape
 
 _NAME: Final = r"""(?:"[^"]+"|'[^']+'|`[^`]+`|\[[^]]+\]|[\w$]+)"""
@@ -95,6 +95,33 @@ class Relations:
         table.no_delete = (
             self._harm(table, deletes) or table.no_delete or self._unaccepted(table, deletes)
         )
+
+    def restrict_by_children(self, table: MappedTable, models: Sequence[Model]) -> None:
+        """A foreign key refuses to leave a child behind. Without one, nothing would."""
+        writes = self._reached(_Write(table.stored.location, Use.DELETE))
+        for parent, model in product(
+            [one.table for one in writes if one.use is Use.DELETE], models
+        ):
+            for one in model.children_of(parent.name):
+                if not table.no_delete and self._would_stay(one, parent):
+                    table.no_delete = (
+                        f"the relationship {one.relationship} has no foreign key on {one.table}."
+                        f"{one.columns[0]} in the database, so a deletion would leave rows behind "
+                        "for the next row with that key; add the foreign key, or make the "
+                        "relationship `viewonly` if they are meant to stay"
+                    )
+
+    def _would_stay(self, children: Children, parent: TableName) -> bool:
+        """A table that is missing, or is a view, has no rows of its own."""
+        tables = self._partitions(TableName(children.schema, children.table))
+        columns = {*map(str.lower, children.columns)}
+        keys = (
+            {*map(str.lower, one.columns)}
+            for one in self._references
+            if one.table in tables and one.target in self._partitions(parent)
+        )
+        has_key = any(key <= columns or key >= columns for key in keys)
+        return not has_key and any(map(self._column_names, tables))
 
     def check_other_triggers(
         self, tables: Sequence[MappedTable], others: Sequence[Trigger]

@@ -7,11 +7,13 @@ application has not imported them all yet. So a copy of it is configured, as far
 """
 
 import sys
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
 from copy import copy
 from importlib import import_module
 from typing import Any, Final
+
+from accordant_runtime.services.mapping.models import Children
 
 _sql: Final[Any] = import_module("sqlalchemy")
 
@@ -30,28 +32,37 @@ def relationships_of(mapper: Any) -> list[Any]:
 
 
 def no_delete(table: Any) -> str | None:
-    """A foreign key refuses to leave a related row behind. Without one, nothing would."""
-    for one in _around(table):
-        if name := _cascading(one, table):
-            return (
-                f"the relationship {name} cascades deletions, which an operation would not do; "
-                "keep the row, or take that cascade out"
-            )
-        for pairs in one.synchronize_pairs, one.secondary_synchronize_pairs or ():
-            columns = [referring for own, referring in pairs if own.table is table]
-            if columns and not _has_foreign_key(columns, table):
-                return (
-                    f"the relationship {one} has no foreign key on {columns[0]}, so a deletion "
-                    "would leave rows behind for the next row with that key; add the foreign key, "
-                    "or make the relationship `viewonly` if they are meant to stay"
-                )
+    """Explain if a deletion from a table would have to cascade to rows that are no children."""
+    for name in filter(None, (_cascading(one, table) for one in _around(table))):
+        return (
+            f"the relationship {name} cascades deletions, which an operation would not do; keep "
+            "the row, or take that cascade out"
+        )
     return None
 
 
-def _has_foreign_key(columns: Iterable[Any], table: Any) -> bool:
-    with suppress(_sql.exc.NoReferenceError):
-        return any(key.references(table) for one in columns for key in one.foreign_keys)
-    return False
+def children_of(metadata: Any, schemas: Mapping[Any, Any], name: str) -> Iterator[Children]:
+    """Yield those of the table with a name, in any case. `schemas` are translated."""
+    for table in (one for one in metadata.tables.values() if one.name.lower() == name.lower()):
+        for one in _around(table):
+            for pairs in one.synchronize_pairs, one.secondary_synchronize_pairs or ():
+                columns = [c for own, to in pairs if own.table is table for c in to.base_columns]
+                if columns and isinstance(child := columns[0].table, _sql.Table):
+                    schema = schemas.get(child.schema, child.schema)
+                    yield Children(str(one), schema, child.name, [c.name for c in columns])
+
+
+def unknown_children(table: Any) -> str | None:
+    """Explain if a relationship of a table cannot be followed yet."""
+    known = {*map(str, _around(table))}
+    own = (mapper for mapper in all_mappers() if table in mapper.tables)
+    for one in (one for mapper in own for one in relationships_of(mapper)):
+        if not one.viewonly and str(one) not in known:
+            return (
+                f"the relationship {one} cannot be resolved, so a deletion might leave rows "
+                "behind; import all models before the first call"
+            )
+    return None
 
 
 def _cascading(one: Any, table: Any) -> str | None:

@@ -24,7 +24,12 @@ from accordant_runtime.services.mapping.models import (
     Model,
     Parent,
 )
-from accordant_runtime.services.mapping.sqlalchemy_relationships import all_mappers, no_delete
+from accordant_runtime.services.mapping.sqlalchemy_relationships import (
+    all_mappers,
+    children_of,
+    no_delete,
+    unknown_children,
+)
 from accordant_runtime.services.mapping.sqlalchemy_statements import (
     SQLAlchemyBuilder,
     same,
@@ -117,6 +122,8 @@ class SQLAlchemy:
             no_delete=no_delete(table),
             hooks=[hook for one in mappers for hook in _hooks(one)],
             parents=[parent for one in own for parent in _parents(one)],
+            children_of=partial(children_of, table.metadata, self._schemas),
+            unknown_children=unknown_children(table),
         )
 
     def builder(self, schema: str | None, table: str, columns: Iterable[str]) -> Builder:
