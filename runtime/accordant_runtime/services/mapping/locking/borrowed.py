@@ -30,6 +30,9 @@ _WRITES: Final = ("INSERT", "UPDATE", "DELETE", WRITING_BLOCK)
 
 type Rows = Sequence[Sequence[Any]]
 
+type Written = Mapping[MappedTable, Mapping[RowId, bool]]
+"""The rows that a call writes, each with whether it exists afterwards."""
+
 
 class Command(NamedTuple):
     """A statement with one of the `values` between each two of its `pieces`."""
@@ -82,8 +85,11 @@ class Lender(Protocol):
     ) -> Followed:
         """See to what refers to rows before they are deleted, apart from the mapped `models`."""
 
-    def has_written(self, rows: Mapping[MappedTable, Mapping[RowId, bool]]) -> None:
-        """Note the rows that a call has written, each with whether it still exists."""
+    def will_write(self, rows: Written) -> None:
+        """Note the rows that a call is about to write."""
+
+    def has_written(self, rows: Written) -> None:
+        """Note the rows that a call has written."""
 
 
 class Borrowed(ABC):
@@ -133,9 +139,8 @@ class Borrowed(ABC):
             found = iter([*self.lender.execute(commands)] if commands else ())
         except Exception as error:
             self.lender.error = error
-            of_driver = getattr(error, "orig", None) or error.__cause__
             writes = any(text.startswith(_WRITES) for text, _ in statements)
-            raise self._failure(of_driver, is_write=writes) from error
+            raise self._failure(driver_error(error), is_write=writes) from error
         return [
             self._result(text, [row for _ in group for row in next(found)])
             for (text, _), group in zip(statements, groups, strict=True)
@@ -161,6 +166,22 @@ class Borrowed(ABC):
     def close(self) -> None:
         """Leave the connection to its owner."""
         return
+
+
+def driver_error(error: Exception) -> object:
+    """Return the error that one of Django or SQLAlchemy wraps."""
+    return getattr(error, "orig", None) or error.__cause__
+
+
+def error_fields(error: object) -> Mapping[str, str]:
+    """Return the fields of PostgreSQL's message, if the driver is pg8000."""
+    return next((one for one in getattr(error, "args", ()) if isinstance(one, dict)), {})
+
+
+def sqlstate(error: object) -> str:
+    """Return the code of a driver's error; nothing unless PostgreSQL has sent one."""
+    code = getattr(error, "sqlstate", None) or getattr(error, "pgcode", None)
+    return code or error_fields(error).get("C", "")
 
 
 @lru_cache(maxsize=4096)

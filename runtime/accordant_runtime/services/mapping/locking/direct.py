@@ -15,13 +15,13 @@ from typing import Any, Final, cast
 
 from accordant_runtime.calls import Values
 from accordant_runtime.contract import Role
-from accordant_runtime.services.connection import Caller, CallRefused, ServiceError
+from accordant_runtime.services.connection import Caller, ServiceError
 from accordant_runtime.services.declaration import Declaration, Ran
 from accordant_runtime.services.engines.overlaps import Footprint, Way
 from accordant_runtime.services.identity import check_still_admitted, parse_identity
 from accordant_runtime.services.indexing.indexes import Searcher
 from accordant_runtime.services.mapping import first_start
-from accordant_runtime.services.mapping.connection import Outdated
+from accordant_runtime.services.mapping.connection import Outdated, call_refused
 from accordant_runtime.services.mapping.declared import Tables, committed_calls, guard_writes
 from accordant_runtime.services.mapping.dialect import quoted, reason_of
 from accordant_runtime.services.mapping.layout import MappedTable, RowId
@@ -86,9 +86,10 @@ class DirectCalls:
         guard_writes(declaration, tables)
 
     def call(self, lender: Lender, operation: str, arguments: Values) -> object:
-        """Run an operation, and return its result. If it raises, it has had no effect.
+        """Run an operation, and return its result.
 
-        Raises `CallRefused`, `ServiceError`, and the library's own errors.
+        Raises `Unknown`. With `CallRefused`, `ServiceError` or one of the library's own errors, it
+        has had no effect.
         """
         name = f"{self._declaration.name}.{operation}"
         attempts = {Conflict: _ATTEMPTS, Duplicate: 2, Outdated: _REFITS, _Restart: _ATTEMPTS}
@@ -111,13 +112,11 @@ class DirectCalls:
             raise ServiceError(f"{self._declaration.name}: {failure}") from cause
         if cause is not None and not isinstance(failure, Violation):
             raise cause
-        refusal = CallRefused(f"{name} was refused, and has changed nothing: {failure}")
-        refusal.detail = getattr(failure, "detail", "")
-        raise refusal from cause
+        raise call_refused(name, failure) from cause
 
     def _attempt(self, lender: Lender, operation: str, arguments: Values, plan: Plan) -> object:
         lender.error = None
-        entered = _borrowed(lender)
+        entered = borrowed_from(lender)
         key = lender.key, entered.enter(), len(self._places)
         if key not in self._idle and len(self._idle) >= _KEPT_PLACES:
             self._idle.clear()
@@ -126,7 +125,7 @@ class DirectCalls:
             worker = idle.pop()
         except IndexError:
             places = {**self._places, self._declaration.name: self._tables}
-            lent = {name: _through(lender, tables) for name, tables in places.items()}
+            lent = {name: through(lender, tables) for name, tables in places.items()}
             worker = _Worker(self._declaration, lent, entered, self._caller, self._instances)
             worker.place = key[:2]
         try:
@@ -154,13 +153,15 @@ def _alone_on(lender: Lender) -> Iterator[None]:
         del _in_use[key]
 
 
-def _through(lender: Lender, tables: Tables) -> Tables:
+def through(lender: Lender, tables: Tables) -> Tables:
+    """Return a mapping in the database of a lender."""
     lent = copy(tables)
     lent.database = lender.database
     return lent
 
 
-def _borrowed(lender: Lender) -> Borrowed:
+def borrowed_from(lender: Lender) -> Borrowed:
+    """Return a lender's connection as a `Database`."""
     if lender.is_sqlite:
         return BorrowedSQLite(lender)
     return BorrowedPostgreSQL(lender)
@@ -217,6 +218,7 @@ class _Worker(LockingTransactions):
         return outcome
 
     def _before_writes(self) -> None:
+        self.borrowed.lender.will_write(self._written)
         deleted = {
             table: gone
             for table, rows in self._written.items()

@@ -11,9 +11,10 @@ from accordant_runtime.services.connection import ServiceError
 from accordant_runtime.services.mapping.declared import Tables
 from accordant_runtime.services.mapping.django_models import alias_of
 from accordant_runtime.services.mapping.layout import MappedTable, RowId
-from accordant_runtime.services.mapping.locking.borrowed import Command, Rows
+from accordant_runtime.services.mapping.locking.borrowed import Command, Rows, Written
 from accordant_runtime.services.mapping.locking.deletions import Followed
 from accordant_runtime.services.mapping.locking.django_deletions import cascade
+from accordant_runtime.services.mapping.locking.own_transactions import own_transaction
 from accordant_runtime.services.mapping.models import Misfit
 from accordant_runtime.services.sql.transaction import Failure
 
@@ -54,9 +55,14 @@ class DjangoLender:
             # Python's sqlite3 begins only at a write. Until then, releasing a savepoint commits.
             with connection.cursor() as cursor:
                 cursor.execute("BEGIN IMMEDIATE")
+        elif self.is_sqlite and connection.in_atomic_block and not connection.commit_on_exit:
+            _keep_first_savepoint(connection)
         was_usable = not connection.needs_rollback
+        block = _db.transaction.atomic(self.database)
+        if connection.get_autocommit():
+            block = own_transaction(block, lambda: connection.run_commit_hooks_on_set_autocommit_on)
         try:
-            with _db.transaction.atomic(self.database):
+            with block:
                 yield
         finally:
             if was_usable and connection.needs_rollback and connection.in_atomic_block:
@@ -107,8 +113,25 @@ class DjangoLender:
         """Follow `on_delete` for rows that are about to be deleted."""
         return cascade(self.database, rows, models)
 
-    def has_written(self, rows: Mapping[MappedTable, Mapping[RowId, bool]]) -> None:
+    def will_write(self, rows: Written) -> None:
         """Do nothing, since Django keeps no objects."""
+
+    def has_written(self, rows: Written) -> None:
+        """Do nothing, since Django keeps no objects."""
+
+
+def _keep_first_savepoint(connection: Any) -> None:
+    """With autocommit off, it may have begun the transaction, and then its release would commit.
+
+    Nothing tells whether it has. Left as it is, it ends with the transaction in either case.
+    """
+    first = next(filter(None, connection.savepoint_ids), None)
+
+    def savepoint_commit(name: str) -> None:
+        if name != first:
+            type(connection).savepoint_commit(connection, name)
+
+    connection.savepoint_commit = savepoint_commit
 
 
 def _fail_at_exit(connection: Any) -> None:

@@ -8,23 +8,24 @@ from collections.abc import Callable, Collection, Hashable, Iterator, Mapping, S
 from contextlib import contextmanager, suppress
 from functools import lru_cache, partial
 from importlib import import_module
-from typing import Any, Final
+from typing import Any, Final, cast
 from weakref import WeakKeyDictionary
 
 from accordant_runtime.services.mapping.declared import Tables
 from accordant_runtime.services.mapping.layout import MappedTable, RowId
-from accordant_runtime.services.mapping.locking.borrowed import Command, Rows
+from accordant_runtime.services.mapping.locking.borrowed import Command, Rows, Written
 from accordant_runtime.services.mapping.locking.deletions import Followed
+from accordant_runtime.services.mapping.locking.own_transactions import own_transaction
 from accordant_runtime.services.mapping.locking.sqlalchemy_commits import Outcome, outcome_of
+from accordant_runtime.services.mapping.locking.sqlalchemy_objects import Objects
 from accordant_runtime.services.mapping.models import Misfit
+from accordant_runtime.services.mapping.sqlalchemy_savepoints import release_would_commit
 from accordant_runtime.services.mapping.sqlalchemy_tables import mappers_of, table_of
 
 _sql: Final[Any] = import_module("sqlalchemy")
 _orm: Final[Any] = import_module("sqlalchemy.orm")
 _SYNCHRONOUS: Final = (_orm.Session, _orm.scoped_session, _sql.Connection, _sql.Engine)
 _ASYNCHRONOUS: Final = ("AsyncSession", "async_scoped_session", "AsyncConnection", "AsyncEngine")
-_IN_SAVEPOINTS: Final = "accordant.in_savepoints"
-"""The key in a session's `info` of the tables that calls have written inside its savepoints."""
 
 _turns: Final = WeakKeyDictionary[Any, asyncio.Lock]()
 """The calls on an asynchronous session or connection take turns."""
@@ -40,8 +41,8 @@ def is_async(source: object) -> bool | None:
 def lend[T](source: Any, tables: Tables, work: Callable[[SQLAlchemyLender], T]) -> T:
     """Do some work in the transaction of a source. For an engine, that is a new one."""
     if isinstance(source, _sql.Engine):
-        with source.begin() as connection:
-            return work(SQLAlchemyLender(connection, tables))
+        with source.connect() as connection:
+            return _commit_after(connection, tables, work)
     is_scoped = isinstance(source, _orm.scoped_session)
     return work(SQLAlchemyLender(source() if is_scoped else source, tables))
 
@@ -49,14 +50,19 @@ def lend[T](source: Any, tables: Tables, work: Callable[[SQLAlchemyLender], T]) 
 async def lend_async[T](source: Any, tables: Tables, work: Callable[[SQLAlchemyLender], T]) -> T:
     """Like `lend`, for an asynchronous source. Calls on the same one take turns."""
     if hasattr(source, "dispose"):  # an engine
-        async with source.begin() as connection:
-            return await lend_async(connection, tables, work)
+        async with source.connect() as connection:
+            return cast(T, await connection.run_sync(_commit_after, tables, work))
     present = source() if callable(source) else source
     async with _turns.setdefault(present, asyncio.Lock()):
         result: T = await present.run_sync(
             lambda own: work(SQLAlchemyLender(own, tables, eager=True))
         )
     return result
+
+
+def _commit_after[T](connection: Any, tables: Tables, work: Callable[[SQLAlchemyLender], T]) -> T:
+    with own_transaction(connection.begin()):
+        return work(SQLAlchemyLender(connection, tables))
 
 
 class SQLAlchemyLender:
@@ -67,12 +73,12 @@ class SQLAlchemyLender:
 
     def __init__(self, source: Any, tables: Tables, *, eager: bool = False) -> None:
         models = [rows.model for rows in tables.variables.values()]
-        self._eager = eager
-        self._session = source if isinstance(source, _orm.Session) else None
-        if self._session is not None:
-            bind = _bind_of(source, models)
-            source.flush()
-            source = source.connection({"bind": bind})
+        self._objects: Objects | None = None
+        if isinstance(session := source, _orm.Session):
+            bind = _bind_of(session, models)
+            session.flush()
+            source = session.connection({"bind": bind})
+            self._objects = Objects(session, source, eager=eager)
         self._connection = source
         if source.dialect.name not in ("sqlite", "postgresql"):
             raise Misfit("its tables must be in PostgreSQL or SQLite")
@@ -103,23 +109,33 @@ class SQLAlchemyLender:
         if self.is_sqlite:
             commits_itself |= adapter.isolation_level is None
             is_open = self.driver.in_transaction
+            if is_open and not commits_itself and release_would_commit(connection):
+                raise Misfit(
+                    "no BEGIN has preceded the caller's savepoint, so SQLite would commit the call "
+                    "with that savepoint, and a later rollback would not undo it. Where you create "
+                    'the engine, add sqlalchemy.event.listen(engine, "begin", lambda connection: '
+                    'connection.exec_driver_sql("BEGIN IMMEDIATE")); for an AsyncEngine, give its '
+                    "`sync_engine`"
+                )
         else:
             is_open = not commits_itself or _has_begun(connection)
         self._outcome = outcome_of(connection) if is_open or not commits_itself else Outcome()
         if not is_open:
             # Python's sqlite3 begins only at a write. Until then, releasing a savepoint commits.
             connection.exec_driver_sql("BEGIN IMMEDIATE" if self.is_sqlite else "BEGIN")
-        if is_open or not commits_itself:
-            with connection.begin_nested():
-                yield
-            return
+        is_own = commits_itself and not is_open
+        with own_transaction(self._ending_by_sql()) if is_own else connection.begin_nested():
+            yield
+
+    @contextmanager
+    def _ending_by_sql(self) -> Iterator[None]:
         try:
             yield
-            connection.exec_driver_sql("COMMIT")
+            self._connection.exec_driver_sql("COMMIT")
             self._outcome.has_committed()
         except BaseException:
             with suppress(_sql.exc.SQLAlchemyError):  # the transaction or the connection has ended
-                connection.exec_driver_sql("ROLLBACK")
+                self._connection.exec_driver_sql("ROLLBACK")
             raise
 
     def execute(self, commands: Sequence[Command]) -> Iterator[Rows]:
@@ -142,29 +158,16 @@ class SQLAlchemyLender:
         """Leave all to the database's foreign keys, as a `delete` of SQLAlchemy Core does."""
         return Followed({table.stored.own_name.lower() for table in rows})
 
-    def has_written(self, rows: Mapping[MappedTable, Mapping[RowId, bool]]) -> None:
-        """Expire the session's objects for those rows, and its relationships to their tables."""
-        session = self._session
-        if session is None or not rows:
-            return
-        tables = {table.stored.own_name for table in rows}
-        if session.in_nested_transaction():
-            if _IN_SAVEPOINTS not in session.info:
-                _sql.event.listen(session, "after_soft_rollback", _expire_undone)
-            session.info.setdefault(_IN_SAVEPOINTS, set()).update(tables)
-        outdated: list[tuple[Any, list[str] | None]] = []
-        for instance in session.identity_map.values():
-            state = _sql.inspect(instance)
-            exists = [found for table in rows for found in _written(state, table, rows[table])]
-            if exists and not all(exists):
-                outdated.append((instance, None))
-            elif names := [*(_loaded(state) if exists else _related(state, tables))]:
-                outdated.append((instance, names))
-        for instance, stale in outdated:
-            if self._eager and stale:
-                session.refresh(instance, stale)
-            else:
-                session.expire(instance, stale)
+    def will_write(self, rows: Written) -> None:
+        """Find the session's objects that depend on what those rows have now."""
+        if self._objects is not None:
+            self._objects.find(rows)
+
+    def has_written(self, rows: Written) -> None:
+        """Expire the session's objects for those rows, and its relationships to them."""
+        if self._objects is not None and rows:
+            self._objects.find(rows)
+            self._objects.expire(rows)
 
 
 def _bind_of(session: Any, models: Sequence[Any]) -> Any:
@@ -186,48 +189,6 @@ def _has_begun(connection: Any) -> bool:
     connection.exec_driver_sql("SELECT set_config('accordant.begun', 'on', true)")
     found = connection.exec_driver_sql("SELECT current_setting('accordant.begun', true)")
     return bool(found.scalar() == "on")
-
-
-def _expire_undone(session: Any, _: object) -> None:
-    """When a savepoint is rolled back, a session expires only what it has written itself."""
-    tables = session.info.get(_IN_SAVEPOINTS, ())
-    for instance in session.identity_map.values():
-        state = _sql.inspect(instance)
-        if any(one.name in tables for one in state.mapper.tables):
-            session.expire(instance)
-        elif names := [*_related(state, tables)]:
-            session.expire(instance, names)
-
-
-def _written(state: Any, table: MappedTable, rows: Mapping[RowId, bool]) -> list[bool]:
-    """Return whether an object's row still exists, if it may have been written."""
-    mapper = state.mapper
-    own = [one for one in mapper.tables if one.name == table.stored.own_name]
-    if not own:
-        return []
-    try:
-        columns = {one.name: one for one in own[0].columns}
-        attributes = (mapper.get_property_by_column(columns[c.stored.name]) for c in table.key)
-        values = [state.dict[one.key] for one in attributes]
-        wires = [
-            table.dialect.wire(c.field.to_driver(v)) for c, v in zip(table.key, values, strict=True)
-        ]
-        row_id = tuple([column.decode(wire) for column, wire in zip(table.key, wires, strict=True)])
-    except Exception:  # its key is not loaded, or its type raises anything
-        return [*rows.values()]
-    return [rows[row_id]] if row_id in rows else []
-
-
-def _loaded(state: Any) -> Iterator[str]:
-    return (one.key for one in state.mapper.attrs if one.key in state.dict)
-
-
-def _related(state: Any, tables: Collection[str]) -> Iterator[str]:
-    """Yield the loaded collections and references whose members some tables decide."""
-    for one in state.mapper.relationships:
-        deciding = () if one.direction is _orm.MANYTOONE else (*one.mapper.tables, one.secondary)
-        if one.key in state.dict and any(getattr(t, "name", None) in tables for t in deciding):
-            yield one.key
 
 
 @lru_cache(maxsize=4096)

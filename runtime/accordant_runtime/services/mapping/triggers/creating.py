@@ -2,7 +2,6 @@
 
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
-from copy import copy
 from types import SimpleNamespace
 
 from accordant_runtime.services.connection import ServiceError
@@ -13,7 +12,7 @@ from accordant_runtime.services.mapping.fitting import Fitter
 from accordant_runtime.services.mapping.layout import Unstated
 from accordant_runtime.services.mapping.library import Library
 from accordant_runtime.services.mapping.locking.borrowed import Lender
-from accordant_runtime.services.mapping.locking.direct import _borrowed as borrowed_from
+from accordant_runtime.services.mapping.locking.direct import borrowed_from, through
 from accordant_runtime.services.mapping.models import Misfit
 from accordant_runtime.services.mapping.place import refusing, resolved
 from accordant_runtime.services.mapping.triggers.checking import Guards
@@ -62,8 +61,7 @@ def exist(declaration: Declaration, tables: Tables, lender: Lender) -> bool:
 def _opened(
     declaration: Declaration, tables: Tables, lender: Lender
 ) -> Iterator[tuple[Guards, Library, Dialect]]:
-    lent = copy(tables)
-    lent.database = lender.database
+    lent = through(lender, tables)
     try:
         with refusing(declaration.name), lender.atomic():
             _, library = resolved(lent)

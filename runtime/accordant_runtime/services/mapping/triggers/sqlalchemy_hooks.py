@@ -9,9 +9,9 @@ from accordant_runtime.services.connection import ServiceError
 from accordant_runtime.services.declaration import Declaration
 from accordant_runtime.services.mapping.declared import Tables, waived_services
 from accordant_runtime.services.mapping.models import Misfit
+from accordant_runtime.services.mapping.sqlalchemy_tables import table_of
 from accordant_runtime.services.mapping.triggers import waivers
 lazy from accordant_runtime.services.mapping.locking.sqlalchemy_lender import SQLAlchemyLender
-lazy from accordant_runtime.services.mapping.sqlalchemy_tables import table_of
 lazy from accordant_runtime.services.mapping.triggers import creating
 
 _sql: Final[Any] = import_module("sqlalchemy")
