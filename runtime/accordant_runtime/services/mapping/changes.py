@@ -358,6 +358,14 @@ def new_batch(table: MappedTable, use: Use, others: tuple[Slot, ...]) -> Batch:
 
 
 def _expected(table: MappedTable, *, are_gone: bool) -> Expected:
+    """Our triggers refuse a change that follows the write, unless that may insert the row again."""
+    policy = table.policy
+    is_kept = policy is not None and not (are_gone and not policy.against(Use.INSERT))
+    is_kept |= not table.stored.has_rules
     values = [] if are_gone else table.values
     query = table.compiler.for_row(Use.CHECK, table.key_slots, slots(values))
-    return Expected(table.stored, [*table.key, *values], len(table.key), query, are_gone, [])
+    columns = [*table.key, *values]
+    is_plain = not (table.stored.is_rewritten or any(one.field.uses_sql for one in values))
+    return Expected(
+        table.stored, columns, len(table.key), query, are_gone, is_plain and is_kept, []
+    )

@@ -69,8 +69,9 @@ class Column:
                 f"it has the type {stored.type}, which rounds the spec's milliseconds; give it a "
                 f"precision of {_MILLISECOND_DIGITS} or more"
             )
-        if field.kind is Kind.INTEGER and not (field.is_custom or self.has_functions):
-            # A loop converts each key several times, and these conversions depend on nothing else.
+        is_short = field.kind is Kind.INTEGER or (field.kind is Kind.TEXT and stored.modifier > 0)
+        if is_short and not (field.is_custom or self.has_functions):
+            # A call converts each key several times, and these conversions depend on nothing else.
             for method in self.encode, self.decode:
                 vars(self)[method.__name__] = lru_cache(_KEPT_VALUES, typed=True)(method)
 

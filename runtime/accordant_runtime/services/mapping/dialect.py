@@ -161,7 +161,8 @@ class Written(Protocol):
 class Expected(NamedTuple):
     """The `rows` that a table must have after all writes, or their keys if they `are_gone`.
 
-    The `query` returns the `columns` of a row. The first `key_length` of those are its key.
+    The `query` returns the `columns` of a row. The first `key_length` of those are its key. If it
+    `is_final`, that query would find what the write of a row returns.
     """
 
     table: StoredTable
@@ -169,6 +170,7 @@ class Expected(NamedTuple):
     key_length: int
     query: Compiled
     are_gone: bool
+    is_final: bool
     rows: list[Row]
 
     def parameters(self, row: Row) -> Sequence[Wire]:

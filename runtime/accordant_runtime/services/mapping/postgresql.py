@@ -4,12 +4,12 @@ Values travel as text, which the adapters of the application's connection write 
 writes, and the queries that compare the tables with them, run in the block of the commit
 (engines/postgresql_script.py). So no row stays locked while a node is paused, and the server logs
 no row that it has refused. The library's statements are on one row, so the block repeats them.
-On the caller's connection, a loop of their own does that.
+On the caller's connection, they are plain statements, or a loop of their own if there are many.
 """
 
 import json
 import re
-from collections.abc import Callable, Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import replace
 from datetime import datetime
 from decimal import Decimal
@@ -179,6 +179,13 @@ _WITHOUT_OFFSET: Final = re.compile(r"[\d-]+ [\d:.]+")
 type _Writes = tuple[str, Sequence[Sequence[Wire]]]
 """A statement on one row, and its parameters for each of some rows."""
 
+RETURNED: Final = "/* what is not as written */"
+"""The end of a write that returns one row, which may say why it must be undone."""
+
+_FEW: Final = 6
+"""So many writes cost less than compiling a loop, even if each is a round trip."""
+
+_PART: Final = re.compile(r"\(\$1::jsonb ->> (\d+)\)")
 _GIVEN: Final = '"given row"'
 """The name under which a check has each row that was written, as a JSON array."""
 
@@ -479,20 +486,30 @@ class PostgreSQL:
 
     def store(self, steps: Sequence[Step], *, waits: bool) -> list[Statement]:
         """Return the statements that write rows, and then compare the tables with them."""
+        if self._is_borrowed:
+            return [one for step in steps for one in self._storing_for_caller(step)]
         limit = _GIVE_WAY if waits else _GIVE_WAY_AT_ONCE
         return [(limit, ()), *(one for step in steps for one in self._storing(step))]
 
     def _storing(self, step: Step) -> list[Statement]:
         """Deferred constraints and triggers run at the end of each step, so inside the block."""
-        writes = [_writing(batch, locks=self._locks) for batch in step.batches]
         return [
             ("SET CONSTRAINTS ALL DEFERRED", ()),
             *self.triggers.announcing(step.announced),
-            *(_in_loop(writes) if self._is_borrowed else map(_in_block, writes)),
-            *ending(step.announced),
+            *(_in_block(_writing(batch, locks=self._locks)) for batch in step.batches),
             ("SET CONSTRAINTS ALL IMMEDIATE", ()),
             *map(_comparing, step.expected),
         ]
+
+    def _storing_for_caller(self, step: Step) -> list[Statement]:
+        """A few writes each return what they have stored, if nothing can change that afterwards."""
+        is_few = sum(len(batch.rows) for batch in step.batches) <= _FEW
+        if is_few and all(one.is_final for one in step.expected):
+            writes = [one for batch in step.batches for one in _returning(batch, step.expected)]
+        else:
+            writes = _in_loop([_writing(batch, locks=True) for batch in step.batches])
+            writes += map(_comparing, step.expected)
+        return [*self.triggers.announcing(step.announced), *writes, *ending(step.announced)]
 
 
 def _found(run: Run, model: Model, path: Sequence[str]) -> tuple[str, ...] | None:
@@ -598,11 +615,33 @@ def _in_block(writes: _Writes) -> Statement:
     return text, [Json(_json(rows[0])) if len(rows) == 1 else ForEach(_json(rows))]
 
 
+def _returning(batch: Batch, expected: Sequence[Expected]) -> Iterator[Statement]:
+    text, rows = _writing(batch, locks=True)
+    if batch.use is Use.DELETE:
+        yield from ((_with_returning(text, len(row), ()), row) for row in rows)
+        return
+    own = next(one for one in expected if one.table is batch.table and not one.are_gone)
+    columns = tuple([one.stored for one in own.columns])
+    by_key = {row[: own.key_length]: row for row in own.rows}
+    for row in rows:
+        yield _with_returning(text, len(row), columns), [*row, *by_key[(*row[: own.key_length],)]]
+
+
+@lru_cache(maxsize=1024)
+def _with_returning(write: str, parameters: int, columns: Sequence[StoredColumn]) -> str:
+    """Return a write with plain parameters, after which come the values of some columns."""
+    cases = "".join(
+        f"WHEN {_differs(quoted(column.name), f'${at}::{column.cast}', column)} "
+        f"THEN {literal(not_as_written(column.label))} "
+        for at, column in enumerate(columns, parameters + 1)
+    )
+    plain = _PART.sub(lambda part: f"${int(part[1]) + 1}", write)
+    return f"{plain} RETURNING CASE {cases}WHEN false THEN '' END {RETURNED}"
+
+
 def _in_loop(writes: Sequence[_Writes]) -> list[Statement]:
-    """Return at most two statements for any writes. Each row ends with the number of its text."""
+    """Return two statements for any writes. Each row ends with the number of its text."""
     each = [(text, row) for text, rows in writes for row in rows]
-    if len(each) <= 2:
-        return [(text, [_json(row)]) for text, row in each]
     texts = [*dict.fromkeys(text for text, _ in writes)]
     cases = " ".join(
         f"WHEN '{at}' THEN {text.replace('($1::jsonb ->> ', f'({_GIVEN} ->> ')};"
@@ -619,7 +658,7 @@ def _in_loop(writes: Sequence[_Writes]) -> list[Statement]:
 
 
 def _comparing(expected: Expected) -> Statement:
-    table, columns, key_length, query, are_gone, rows = expected
+    table, columns, key_length, query, are_gone, _, rows = expected
     stored = tuple([one.stored for one in columns])
     parameters = key_length + len(query.constants)
     text = _comparison(table.name, stored, query.text, parameters, are_gone)

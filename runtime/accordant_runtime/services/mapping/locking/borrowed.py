@@ -42,7 +42,7 @@ class Command(NamedTuple):
 
 
 class Duplicate(Violation):
-    """A unique index has refused a row. Other code may have created that since it was read."""
+    """A refusal that may not come again, as when other code has just created the row."""
 
 
 class Lender(Protocol):
@@ -97,6 +97,7 @@ class Borrowed(ABC):
 
     sql: Mapping[str, str]
     views: Views
+    entering: Statement
 
     def __init__(self, lender: Lender) -> None:
         self.lender = lender
@@ -119,13 +120,16 @@ class Borrowed(ABC):
         """Raise `Violation` if the commit would fail because of a deferrable foreign key."""
 
     def hiding(self, tables: Sequence[str]) -> Statement:
-        """Return the query for those of some tables, named in SQL, whose rows a policy may hide."""
+        """Return a query for the first of some tables, named in SQL, whose rows may be hidden."""
         return "", ()
 
-    def follow(self, entered: Borrowed) -> None:
-        """Serve the call that another one has entered."""
-        self.lender = entered.lender
-        self.held = entered.held
+    def entered(self, result: Result) -> str:
+        """Like `enter`, given the result of the query `entering`."""
+        return ""
+
+    def follow(self, lender: Lender) -> None:
+        """Serve a call on another connection to the same place."""
+        self.lender = lender
 
     def give_back(self) -> None:
         """Forget the connection, which may be closed only when nothing refers to it."""
@@ -182,6 +186,11 @@ def sqlstate(error: object) -> str:
     """Return the code of a driver's error; nothing unless PostgreSQL has sent one."""
     code = getattr(error, "sqlstate", None) or getattr(error, "pgcode", None)
     return code or error_fields(error).get("C", "")
+
+
+def is_about_names(error: Exception | None) -> bool:
+    """Whether PostgreSQL has not found a table or a schema, or the user has no right to it."""
+    return error is not None and sqlstate(driver_error(error)).startswith(("42", "3F"))
 
 
 @lru_cache(maxsize=4096)

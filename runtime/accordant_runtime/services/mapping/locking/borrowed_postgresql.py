@@ -17,8 +17,14 @@ from accordant_runtime.services.engines.postgresql_session import (
     literal,
     parse_path,
 )
+from accordant_runtime.services.mapping.connection import Outdated
 from accordant_runtime.services.mapping.declared import Tables
-from accordant_runtime.services.mapping.dialect import WRITING_BLOCK, Dialect, Reference
+from accordant_runtime.services.mapping.dialect import (
+    WRITING_BLOCK,
+    Dialect,
+    Reference,
+    not_as_written,
+)
 from accordant_runtime.services.mapping.library import Library
 from accordant_runtime.services.mapping.locking.advisory import HELD
 from accordant_runtime.services.mapping.locking.borrowed import (
@@ -26,6 +32,7 @@ from accordant_runtime.services.mapping.locking.borrowed import (
     Borrowed,
     Command,
     Duplicate,
+    Lender,
     Rows,
     error_fields,
     split,
@@ -34,8 +41,9 @@ from accordant_runtime.services.mapping.locking.borrowed import (
 from accordant_runtime.services.mapping.locking.row_locks import array
 from accordant_runtime.services.mapping.models import Misfit
 from accordant_runtime.services.mapping.place import sessions_of
-from accordant_runtime.services.mapping.postgresql import PostgreSQL
+from accordant_runtime.services.mapping.postgresql import RETURNED, PostgreSQL
 from accordant_runtime.services.mapping.sessions import FACTS, Sessions
+from accordant_runtime.services.mapping.triggers.postgresql import ENDING
 from accordant_runtime.services.sql.transaction import (
     Conflict,
     Failure,
@@ -54,8 +62,6 @@ _ENTER: Final = f"""SELECT current_setting('transaction_isolation'),
 _SESSION: Final = """SELECT current_user, current_setting('search_path'),
     starts_with(current_setting('datestyle'), 'ISO') AND current_setting('intervalstyle')
         = 'postgres' AND current_setting('extra_float_digits')::int > 0"""
-_WITH_POLICY: Final = """SELECT id::text FROM unnest($1) AS name, to_regclass(name) AS id
-    WHERE row_security_active(id)"""
 
 _CONFLICTS: Final = ("40001", "40P01")
 _NOT_OF_ROWS: Final = ("08", "25", "3F", "42", "53", "55", "57", "58", "XX")
@@ -69,6 +75,7 @@ class BorrowedPostgreSQL(Borrowed):
 
     sql: Mapping[str, str] = _SQL
     views = PostgreSQLViews()
+    entering = _ENTER, ()
     path: Sequence[str] = ()
     schema: str | None = None
     _sessions: Sessions | None = None
@@ -77,7 +84,11 @@ class BorrowedPostgreSQL(Borrowed):
 
     def enter(self) -> str:
         """Check the transaction, and return all that a tenant's connections may differ in."""
-        [[(level, place, self.held)]] = self.run([(_ENTER, ())])
+        return self.entered(*self.run([self.entering]))
+
+    def entered(self, result: Result) -> str:
+        """Like `enter`, given the result of the query `entering`."""
+        [(level, place, self.held)] = result
         if level not in ("read committed", "read uncommitted"):  # which mean the same
             raise Misfit(
                 f"the caller's transaction is {level.upper()}, so it would not see what others "
@@ -100,7 +111,7 @@ class BorrowedPostgreSQL(Borrowed):
         session = Session(False, {}, self.path, self.path, False, user)
         schema = sessions.schema(self.run, self.path, own) or choose_schema(self.run, session, own)
         self.schema = schema
-        self.follow(self)
+        self.follow(self.lender)
         self._dialect = PostgreSQL(self, sessions, library.adapters, locks=True, is_borrowed=True)
         return self._dialect
 
@@ -111,12 +122,13 @@ class BorrowedPostgreSQL(Borrowed):
         self.run([(f"{WRITING_BLOCK} {literal(body)}", ())])
 
     def hiding(self, tables: Sequence[str]) -> Statement:
-        """Return the query for those of some tables whose rows a policy may hide."""
-        return _WITH_POLICY, [[*tables]]
+        """Return a query for the first of some tables whose rows a policy may hide."""
+        cases = (f"WHEN row_security_active({name}) THEN {name}" for name in map(literal, tables))
+        return f"SELECT CASE {' '.join(cases)} END", ()
 
-    def follow(self, entered: Borrowed) -> None:
+    def follow(self, lender: Lender) -> None:
         """Also convert values as the new connection does."""
-        super().follow(entered)
+        super().follow(lender)
         if self._sessions is not None:
             driver = self.lender.driver
             self._sessions.context = driver if hasattr(driver, "pgconn") else self._adapters
@@ -144,9 +156,16 @@ class BorrowedPostgreSQL(Borrowed):
         return [Command(pieces, [given[at] for at in order])]
 
     def _result(self, text: str, rows: Rows) -> Result:
-        if text.startswith(VERIFY) and rows[0][0]:
-            raise Violation(rows[0][0])
-        return [(*map(_text, row),) for row in rows]
+        if text.startswith(VERIFY) or text.endswith(RETURNED):
+            [(problem,)] = rows or [(not_as_written("a mapped table"),)]
+            if problem:
+                raise Violation(problem)
+        elif text.startswith(ENDING) and any(left != "0" for left in rows[0][::2]):
+            raise Outdated(
+                "its triggers do not fire in this session; call it with the default of "
+                "session_replication_role"
+            )
+        return [tuple([one if type(one) is str else _text(one) for one in row]) for row in rows]
 
     def _failure(self, error: Any, *, is_write: bool) -> Failure:
         code = sqlstate(error)
@@ -180,8 +199,6 @@ def _typed(text: str, schema: str, lists: Sequence[int]) -> tuple[tuple[str, ...
 def _text(value: object) -> str:
     """Return what the server has sent for a value that the driver has converted."""
     match value:
-        case str():
-            return value
         case None:
             return ""
         case bool():

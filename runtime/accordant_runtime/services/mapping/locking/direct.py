@@ -6,10 +6,11 @@ that differs, the worker starts the service as a node would, but in the caller's
 what the first call in a test records goes with the test.
 """
 
+import time
 from collections import defaultdict
 from collections.abc import Hashable, Iterator, Mapping, Sequence
 from concurrent.futures import Future
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from copy import copy
 from typing import Any, Final, cast
 
@@ -31,6 +32,7 @@ from accordant_runtime.services.mapping.locking.borrowed import (
     Borrowed,
     Duplicate,
     Lender,
+    is_about_names,
 )
 from accordant_runtime.services.mapping.locking.borrowed_sqlite import BorrowedSQLite
 from accordant_runtime.services.mapping.locking.deletions import Followed, check_references
@@ -39,6 +41,7 @@ from accordant_runtime.services.mapping.locking.service import LockingTransactio
 from accordant_runtime.services.mapping.locking.transaction import LockingTransaction
 from accordant_runtime.services.mapping.models import Misfit
 from accordant_runtime.services.mapping.place import neighbours_of, refusing, resolved
+from accordant_runtime.services.mapping.triggers.policy import SIGNATURE
 from accordant_runtime.services.sql.database import Begun, Effects, QueuedCall
 from accordant_runtime.services.sql.tables import table_name
 from accordant_runtime.services.sql.transaction import (
@@ -58,6 +61,9 @@ _ATTEMPTS: Final = 4
 _REFITS: Final = 10
 """Migrations come in a row, and each of them can outdate one attempt of a call."""
 
+_RECHECK: Final = 1.0
+"""For so many seconds, calls in PostgreSQL go without the query for the tables' fingerprint."""
+
 _KEPT_PLACES: Final = 256
 _SAVEPOINT: Final = "SAVEPOINT accordant_start"
 _in_use: Final[dict[int, Lender]] = {}
@@ -66,6 +72,10 @@ _in_use: Final[dict[int, Lender]] = {}
 
 class _Restart(Failure):
     """The stored identity is not the one that a worker knows."""
+
+
+class _Elsewhere(Exception):
+    """A connection may not lead to the place that was guessed for it."""
 
 
 class DirectCalls:
@@ -82,6 +92,7 @@ class DirectCalls:
         self._places = places
         self._caller = Caller(declaration.name, logger, is_probe=True)
         self._idle: dict[Hashable, list[_Worker]] = {}
+        self._only_place: dict[Hashable, str] = {}
         self._instances: set[str] = set()
         guard_writes(declaration, tables)
 
@@ -94,10 +105,15 @@ class DirectCalls:
         name = f"{self._declaration.name}.{operation}"
         attempts = {Conflict: _ATTEMPTS, Duplicate: 2, Outdated: _REFITS, _Restart: _ATTEMPTS}
         plan = Plan()
+        guesses = True
         while True:
             try:
                 with refusing(self._declaration.name), _alone_on(lender), lender.atomic():
-                    return self._attempt(lender, operation, arguments, plan)
+                    worker = self._worker(lender, guesses=guesses)
+                    return self._attempt(worker, lender, operation, arguments, plan)
+            except _Elsewhere:
+                guesses = False
+                continue
             except Busy as error:
                 failure: Failure = error
                 if plan.restarts <= MOST_RESTARTS:
@@ -114,28 +130,43 @@ class DirectCalls:
             raise cause
         raise call_refused(name, failure) from cause
 
-    def _attempt(self, lender: Lender, operation: str, arguments: Values, plan: Plan) -> object:
-        lender.error = None
-        entered = borrowed_from(lender)
-        key = lender.key, entered.enter(), len(self._places)
-        if key not in self._idle and len(self._idle) >= _KEPT_PLACES:
-            self._idle.clear()
-        idle = self._idle.setdefault(key, [])
+    def _attempt(
+        self, worker: _Worker, lender: Lender, operation: str, arguments: Values, plan: Plan
+    ) -> object:
         try:
-            worker = idle.pop()
-        except IndexError:
-            places = {**self._places, self._declaration.name: self._tables}
-            lent = {name: through(lender, tables) for name, tables in places.items()}
-            worker = _Worker(self._declaration, lent, entered, self._caller, self._instances)
-            worker.place = key[:2]
-        try:
-            return worker.run(entered, operation, arguments, plan)
+            return worker.run(lender, operation, arguments, plan)
         except Failure:
             worker.forget_start()
             raise
         finally:
             worker.borrowed.give_back()
-            idle.append(worker)
+            self._idle.setdefault(worker.key, []).append(worker)
+
+    def _worker(self, lender: Lender, *, guesses: bool) -> _Worker:
+        """If connections have led to only one place, the worker's first query checks that too."""
+        lender.error = None
+        if guesses and (guess := self._only_place.get(lender.key)):
+            with suppress(KeyError, IndexError):
+                worker = self._idle[lender.key, guess, len(self._places)].pop()
+                worker.is_guessed = True
+                return worker
+        entered = borrowed_from(lender)
+        place = entered.enter()
+        key = lender.key, place, len(self._places)
+        if key not in self._idle and len(self._idle) >= _KEPT_PLACES:
+            self._idle.clear()
+            self._only_place.clear()
+        if self._only_place.setdefault(lender.key, place) != place:
+            self._only_place[lender.key] = ""
+        try:
+            worker = self._idle.get(key, []).pop()
+        except IndexError:
+            places = {**self._places, self._declaration.name: self._tables}
+            lent = {name: through(lender, tables) for name, tables in places.items()}
+            worker = _Worker(self._declaration, lent, entered, self._caller, self._instances)
+        worker.key, worker.is_guessed = key, False
+        worker.borrowed.held = entered.held
+        return worker
 
 
 @contextmanager
@@ -168,9 +199,15 @@ def borrowed_from(lender: Lender) -> Borrowed:
 
 
 class _Worker(LockingTransactions):
-    """`instances` are those that this process has used. Its connections lead to one `place`."""
+    """`instances` are those that this process has used. Its connections lead to one place.
 
-    place: Hashable
+    The `key` has the lender's, and then that place, which `is_guessed` for the present call or not.
+    """
+
+    key: tuple[Hashable, str, int]
+    is_guessed: bool
+    _checked_at = 0.0
+    _hiding: Statement
     _has_stored_start = False
     _committed: restores.Committed
     _total: int
@@ -197,24 +234,37 @@ class _Worker(LockingTransactions):
     def _start_thread(self) -> None:
         """The caller's thread does the work."""
 
-    def run(self, entered: Borrowed, operation: str, arguments: Values, plan: Plan) -> object:
-        """Make an attempt at the call that a connection has entered."""
+    def run(self, lender: Lender, operation: str, arguments: Values, plan: Plan) -> object:
+        """Make an attempt at a call."""
         self._plan = plan
-        self.borrowed.follow(entered)
+        self.borrowed.follow(lender)
         if not (self._identity and self._is_fitted):
+            if self.is_guessed:
+                raise _Elsewhere
             self._restart()
         call = QueuedCall(cast(Any, Future()), operation, self.respelled(operation, arguments))
         self._followed = None
+        try:
+            outcome = self._call(call, lender)
+        except Outdated:
+            self._is_fitted = False
+            raise
+        except Violation as error:
+            if error.detail.startswith(SIGNATURE):  # a migration may have replaced the triggers
+                self._is_fitted = False
+                raise Duplicate(str(error), error.detail) from None
+            raise
+        lender.has_written(self._written)
+        return outcome
+
+    def _call(self, call: QueuedCall, lender: Lender) -> object:
         draft = self._attempt([call], again=False)
         [(_, outcome)], _ = draft.value
         if isinstance(outcome, Exception):
             raise Violation(str(outcome))
-        self._store(
-            [*draft.statements, *self._counting(entered.lender)] if draft.statements else []
-        )
+        self._store(draft.statements, lender)
         if self._followed is not None:
             check_references(self.borrowed.check_now, self._references, self._followed)
-        entered.lender.has_written(self._written)
         return outcome
 
     def _before_writes(self) -> None:
@@ -227,25 +277,53 @@ class _Worker(LockingTransactions):
         if deleted:
             self._followed = self.borrowed.lender.deleting(deleted, self._models)
 
-    def _counting(self, lender: Lender) -> list[Statement]:
-        """Return what counts the caller's transaction, unless an earlier call has done that."""
+    def _counts(self, lender: Lender) -> bool:
+        """Whether this call counts the caller's transaction, unless an earlier one has."""
         committed, database = self._committed, copy(self.borrowed)  # which keeps the connection
 
         def recount() -> int:
-            return restores.total(*database.run([restores.query(database, self._own)]))
+            return restores.total(*database.run([restores.query(database, self._own, ())]))
 
-        is_first = lender.after_commit(committed, committed.note, self._total + 1, recount)
-        return [restores.count(self._own, is_sqlite=lender.is_sqlite)] if is_first else []
+        return lender.after_commit(committed, committed.note, self._total + 1, recount)
 
-    def _store(self, statements: Sequence[Statement]) -> None:
-        """The fingerprint comes last, since the call's locks then keep out any later change."""
+    def _store(self, writes: Sequence[Statement], lender: Lender) -> None:
+        """The checks come last, since the call's locks then keep out any later migration.
+
+        In PostgreSQL the fingerprint is slow, and few calls need it: a write checks that it was
+        stored as it is and that our triggers have fired, and those refuse all else that it would
+        change. But a deletion depends on the foreign keys that were found at the start.
+        """
+        counts = bool(writes) and self._counts(lender)
+        counting = [restores.count(self._own, is_sqlite=lender.is_sqlite)] if counts else []
+        is_guarded = self._followed is None and all(table.policy for table in self._written)
+        now = time.monotonic()
+        is_due = lender.is_sqlite or not is_guarded or now > self._checked_at + _RECHECK
+        checks = [self._fingerprint_query, self._hiding] if is_due else [self._hiding]
         try:
-            self._check_fingerprint(self._database.run([*statements, self._fingerprint_query])[-1])
+            results = self._database.run([*writes, *counting, *checks])
+            if counts and not (lender.is_sqlite or results[len(writes)]):
+                self._database.run([restores.add_counter(self._database, self._own)])
         except Failure as error:
+            self._doubt_guess()  # a policy may have refused a write
             if error.is_about_statement:
-                self._is_fitted = False
                 raise Outdated(reason_of(error)) from None
             raise
+        self._check_policies(results[-1])
+        if is_due:
+            self._check_fingerprint(results[-2])
+            self._checked_at = now
+
+    def _check_policies(self, hiding: Result) -> None:
+        if hiding and (hidden := hiding[0][0]):
+            raise ServiceError(
+                f"{self._declaration.name}: row-level security may hide rows of {hidden} from the "
+                "caller, and an operation must see all; call it as a user to whom no policy applies"
+            )
+
+    def _doubt_guess(self) -> None:
+        """After a missing table or right, try again with all checks."""
+        if self.is_guessed and is_about_names(self.borrowed.lender.error):
+            raise _Elsewhere from None
 
     def forget_start(self) -> None:
         """Prepare for a rollback, which may undo what the latest start has stored."""
@@ -269,6 +347,7 @@ class _Worker(LockingTransactions):
             run([(f"ROLLBACK TO {_SAVEPOINT}", ())])
         run([(f"RELEASE {_SAVEPOINT}", ())])
         self._instances.add(str(self.instance))
+        self._hiding = self.borrowed.hiding(self._all_tables())
         if is_first:
             self.log_notices()
 
@@ -289,37 +368,41 @@ class _Worker(LockingTransactions):
         """Calls leave no marks, so only `check_still_admitted` keeps a version from returning."""
 
     def _begin(self, reads: Iterator[Read], own: Sequence[str], way: Way, **_: bool) -> Begun:
-        rows = self._transaction()
-        found: Result = []
-        counters: Result = []
         committed = committed_calls(self._mapping).setdefault(
-            (self._own, self.place, self.instance), restores.Committed()
+            (self._own, *self.key[:2], self.instance), restores.Committed()
         )
         known = committed.total
         tenant = [first_start.tenant_row(self._variables)] if self.is_other_tenant else []
-        try:
-            lock = self._sql("exclusive" if self._plan.is_whole_service else "shared")
-            first = [lock, self._sql("rows", "", ["identity", *own, *tenant])]
-            first.append(restores.query(self._database, self._own))
-            first.append(self.borrowed.hiding(self._all_tables()))
-            found, counters, hidden = self._database.run(first)[1:]
-            if hidden:
-                raise ServiceError(
-                    f"{self._declaration.name}: row-level security may hide rows of {hidden[0][0]} "
-                    "from the caller, and an operation must see all; call it as a user to whom no "
-                    "policy applies"
-                )
-        except Failure as error:
-            if not error.is_about_statement:  # otherwise its tables are gone
-                raise
+        found = self._own_rows(["identity", *own, *tenant])
         values = {name: value for name, value, _ in found}
         has_started = all(values.pop(row, None) == first_start.STARTED for row in tenant)
         if values.get("identity") != self._identity or not has_started:
             self._identity = ""
             raise _Restart("its stored identity keeps changing")
-        self._committed, self._total = committed, restores.total(counters)
+        self._committed, self._total = committed, restores.total(found)
         committed.check(self._declaration.name, known, self._total)
+        rows = self._transaction()
         return Begun(rows, values, int(found[0][2]), False, {}, None, None, Footprint(), 0.0)
+
+    def _own_rows(self, ids: Sequence[str]) -> Result:
+        """Lock the service's own table, and return some of its rows; none if a table is gone."""
+        lock = self._sql("exclusive" if self._plan.is_whole_service else "shared")
+        query = restores.query(self._database, self._own, ids)
+        check = self.borrowed.entering if self.is_guessed else self._hiding
+        try:
+            checked, _, found = self._database.run([check, lock, query])
+        except Failure as error:
+            self._doubt_guess()
+            if not error.is_about_statement:
+                raise
+            return []
+        if not self.is_guessed:
+            self._check_policies(checked)
+            return found
+        with refusing(self._declaration.name):
+            if self.borrowed.entered(checked) != self.key[1]:
+                raise _Elsewhere
+        return found
 
     def _all_tables(self) -> list[str]:
         """Return the names in SQL of the tables of all variables, and of their guards."""

@@ -3,7 +3,6 @@
 import sys
 from collections.abc import Callable, Collection, Hashable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
-from functools import lru_cache
 from importlib import import_module
 from typing import Any, Final
 
@@ -15,6 +14,11 @@ from accordant_runtime.services.mapping.locking.borrowed import Command, Rows, W
 from accordant_runtime.services.mapping.locking.deletions import Followed
 from accordant_runtime.services.mapping.locking.django_deletions import cascade
 from accordant_runtime.services.mapping.locking.own_transactions import own_transaction
+from accordant_runtime.services.mapping.locking.psycopg_batches import (
+    batch,
+    results,
+    with_placeholders,
+)
 from accordant_runtime.services.mapping.models import Misfit
 from accordant_runtime.services.sql.transaction import Failure
 
@@ -73,15 +77,11 @@ class DjangoLender:
         with self._connection.cursor() as cursor:
             own = cursor.cursor
             if hasattr(own, "mogrify") and hasattr(own, "pgresult"):
-                # This cursor of psycopg's binds values itself, so a text may have several commands.
-                text = ";\n".join(_text(one.pieces) for one in commands)
-                cursor.execute(text, [value for one in commands for value in one.values])
-                for _ in commands:
-                    yield own.fetchall() if own.pgresult.ntuples else []
-                    own.nextset()
+                cursor.execute(*batch(commands))
+                yield from results(own)
                 return
             for pieces, values in commands:
-                cursor.execute(_text(pieces) if values else pieces[0], values or None)
+                cursor.execute(with_placeholders(pieces) if values else pieces[0], values or None)
                 yield cursor.fetchall() if cursor.description else []
 
     def after_commit(
@@ -146,8 +146,3 @@ def _fail_at_exit(connection: Any) -> None:
             raise ServiceError(_LOST)
 
     connection.rollback = rollback
-
-
-@lru_cache(maxsize=4096)
-def _text(pieces: tuple[str, ...]) -> str:
-    return "%s".join(piece.replace("%", "%%") for piece in pieces)

@@ -9,6 +9,7 @@ raise the sum again, and so can hide the loss from one that was idle meanwhile.
 A node's marks (sql/restore_marks.py) would not do: they are written for a connection that is kept.
 """
 
+from collections.abc import Sequence
 from typing import Final
 from uuid import uuid4
 
@@ -20,29 +21,30 @@ _RAISE_IN_SQLITE: Final = (
     f"""REPLACE INTO "{{0}}" SELECT '{_PREFIX}0', 'null', 1 + coalesce(max(value), 0) """
     f"""FROM "{{0}}" WHERE id = '{_PREFIX}0'"""
 )
-_RAISE_IN_POSTGRESQL: Final = f"""WITH raised AS (
-        UPDATE $schema."{{0}}" SET value = (value::int8 + 1)::text WHERE id = (
-            SELECT id FROM $schema."{{0}}" WHERE id > '{_PREFIX}' AND id < '{_PREFIX}~'
-            LIMIT 1 FOR NO KEY UPDATE SKIP LOCKED)
-        RETURNING 1)
-    INSERT INTO $schema."{{0}}" SELECT $1, 'null', '1' WHERE NOT EXISTS (SELECT FROM raised)"""
+_RAISE_IN_POSTGRESQL: Final = f"""UPDATE $schema."{{0}}" SET value = (value::int8 + 1)::text
+    WHERE id = (SELECT id FROM $schema."{{0}}" WHERE id > '{_PREFIX}' AND id < '{_PREFIX}~'
+        LIMIT 1 FOR NO KEY UPDATE SKIP LOCKED) RETURNING 1"""
 
 
-def query(database: Database, own: str) -> Statement:
-    """Return the query for the counters."""
-    return statement(database, "scan", own, _PREFIX, f"{_PREFIX}~")
+def query(database: Database, own: str, others: Sequence[str]) -> Statement:
+    """Return the query for the counters and some other rows, like `rows`."""
+    text, values = statement(database, "rows", own, [*others])
+    return f"{text} OR id > '{_PREFIX}' AND id < '{_PREFIX}~'", values
 
 
-def total(counters: Result) -> int:
-    """Return the sum in the result of `query`."""
-    return sum(int(value) for _, value in counters)
+def total(rows: Result) -> int:
+    """Return the sum of the counters in the result of `query`."""
+    return sum(int(value) for name, value, _ in rows if name.startswith(_PREFIX))
 
 
 def count(own: str, *, is_sqlite: bool) -> Statement:
-    """Return the statement that raises a counter."""
-    if is_sqlite:
-        return _RAISE_IN_SQLITE.format(own), ()
-    return _RAISE_IN_POSTGRESQL.format(own), [_PREFIX + uuid4().hex[:16]]
+    """Return the statement that raises a counter. In PostgreSQL, it has no row if none is free."""
+    return (_RAISE_IN_SQLITE if is_sqlite else _RAISE_IN_POSTGRESQL).format(own), ()
+
+
+def add_counter(database: Database, own: str) -> Statement:
+    """Return the statement for a new counter, in place of `count`."""
+    return statement(database, "put", own, [_PREFIX + uuid4().hex[:16]], ["null"], ["1"])
 
 
 class Committed:

@@ -21,11 +21,14 @@ from accordant_runtime.services.mapping.locking.sqlalchemy_objects import Object
 from accordant_runtime.services.mapping.models import Misfit
 from accordant_runtime.services.mapping.sqlalchemy_savepoints import release_would_commit
 from accordant_runtime.services.mapping.sqlalchemy_tables import mappers_of, table_of
+lazy from accordant_runtime.services.mapping.locking import psycopg_pipelines
 
 _sql: Final[Any] = import_module("sqlalchemy")
 _orm: Final[Any] = import_module("sqlalchemy.orm")
 _SYNCHRONOUS: Final = (_orm.Session, _orm.scoped_session, _sql.Connection, _sql.Engine)
 _ASYNCHRONOUS: Final = ("AsyncSession", "async_scoped_session", "AsyncConnection", "AsyncEngine")
+_IDLE: Final = 0
+"""The status of a connection of psycopg's or psycopg2's that has no transaction."""
 
 _turns: Final = WeakKeyDictionary[Any, asyncio.Lock]()
 """The calls on an asynchronous session or connection take turns."""
@@ -123,9 +126,25 @@ class SQLAlchemyLender:
         if not is_open:
             # Python's sqlite3 begins only at a write. Until then, releasing a savepoint commits.
             connection.exec_driver_sql("BEGIN IMMEDIATE" if self.is_sqlite else "BEGIN")
-        is_own = commits_itself and not is_open
-        with own_transaction(self._ending_by_sql()) if is_own else connection.begin_nested():
+        if commits_itself and not is_open:
+            block = own_transaction(self._ending_by_sql())
+        elif getattr(getattr(self.driver, "info", None), "transaction_status", None) == _IDLE:
+            block = self._from_the_beginning(adapter)
+        else:
+            block = connection.begin_nested()
+        with block:
             yield
+
+    @contextmanager
+    def _from_the_beginning(self, adapter: Any) -> Iterator[None]:
+        """The driver has not begun the transaction yet, so its rollback undoes only the block."""
+        try:
+            yield
+        except BaseException:
+            self._outcome.hooks.clear()
+            if not self._connection.invalidated:
+                adapter.rollback()
+            raise
 
     @contextmanager
     def _ending_by_sql(self) -> Iterator[None]:
@@ -140,6 +159,9 @@ class SQLAlchemyLender:
 
     def execute(self, commands: Sequence[Command]) -> Iterator[Rows]:
         """Run some commands in order, and yield the rows of each."""
+        if self._connection.dialect.driver == "psycopg" and len(commands) > 1:
+            yield from psycopg_pipelines.execute(self._connection, commands)
+            return
         for pieces, values in commands:
             named = {f"value{at}": value for at, value in enumerate(values)}
             result = self._connection.execute(_statement(pieces), named)

@@ -24,6 +24,8 @@ from accordant_runtime.services.mapping.triggers.policy import (
 from accordant_runtime.services.mapping.triggers.waivers import SETTING
 from accordant_runtime.services.sql.transaction import Statement
 
+ENDING: Final = "SELECT /* the changes that are left */"
+
 _DIFFERS: Final = "record_image_ne(ROW({}), ROW({}))"
 """This works for any type, and ignores collations."""
 
@@ -123,23 +125,22 @@ class PostgreSQLTriggers:
 
     def announcing(self, counts: Mapping[Policy, int]) -> list[Statement]:
         """Return what lets the service make so many changes, until its transaction ends."""
-        return _setting((policy, str(count)) for policy, count in counts.items())
+        names = map(_counter, counts)
+        calls = [f"set_config('{name}', ${at}, true)" for at, name in enumerate(names, 1)]
+        return [(f"SELECT {', '.join(calls)}", [*map(str, counts.values())])] if calls else []
 
     def _function(self, name: str) -> str:
         return f"{quoted(str(self._dialect.own_schema()))}.{quoted(name)}"
 
 
 def ending(policies: Iterable[Policy]) -> list[Statement]:
-    """Return what ends an announcement, in a transaction that other code goes on with."""
-    return _setting((policy, "") for policy in policies)
+    """Return what ends an announcement, in a transaction that other code goes on with.
 
-
-def _setting(counts: Iterable[tuple[Policy, str]]) -> list[Statement]:
-    calls, values = [], []
-    for policy, count in counts:
-        values.append(count)
-        calls.append(f"set_config('{_counter(policy)}', ${len(values)}, true)")
-    return [(f"SELECT {', '.join(calls)}", values)] if calls else []
+    Every other column of its result has a number of changes that the triggers have not seen.
+    """
+    names = map(_counter, policies)
+    calls = [f"current_setting('{name}'), set_config('{name}', '', true)" for name in names]
+    return [(f"{ENDING} {', '.join(calls)}", ())] if calls else []
 
 
 def _counter(policy: Policy) -> str:
