@@ -268,7 +268,9 @@ def test_own_tables_beside_mapped_ones_are_checked(tmp_path):
     text = text.replace("primes += 7", "if not any(k != key for k in open): open += key")
     path = spec(tmp_path, text)
     service = service_in(built(text))
-    tables = unchecked(url, open=Rows(reflected(url, "CREATE TABLE t (id text PRIMARY KEY)")["t"]))
+    tables = unchecked(
+        url, open=Rows(reflected(url, "CREATE TABLE t (id text PRIMARY KEY NOT NULL)")["t"])
+    )
     assert together(tables, ("add", "a"), service=service) == [None]
     plant(service, url, "log", (1,), (pack(Decimal("1.5")),))
     assert audit(path, Store=tables).status == "holds"

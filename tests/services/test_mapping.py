@@ -79,7 +79,8 @@ role Front:
         await Store.is_planned(key)
 """
 ITEMS = "CREATE TABLE items (id text PRIMARY KEY, stock integer NOT NULL)"
-TASKS = "CREATE TABLE tasks (id text PRIMARY KEY, status text NOT NULL, due timestamp NOT NULL)"
+TASKS = """CREATE TABLE tasks (
+    id text PRIMARY KEY NOT NULL, status text NOT NULL, due timestamp NOT NULL)"""
 STATUS = Converted("status", members={"Queued": "q", "Done": "d"})
 SECRET = "s3cr3t-key"
 

@@ -109,7 +109,9 @@ def answers(tables, *calls):
 
 def table_of(url, columns, *rows):
     inserts = (f"INSERT INTO items VALUES {row}" for row in rows)
-    return reflected(url, f"CREATE TABLE items (id text PRIMARY KEY, {columns})", *inserts)["items"]
+    return reflected(
+        url, f"CREATE TABLE items (id text PRIMARY KEY NOT NULL, {columns})", *inserts
+    )["items"]
 
 
 def created(engine, *columns, key=sa.Text):
@@ -138,8 +140,9 @@ def test_a_later_call_hides_no_violated_constraint(url, rule):
 def families(url, option=""):
     found = reflected(
         url,
-        "CREATE TABLE parents (id text PRIMARY KEY)",
-        f"CREATE TABLE children (id text PRIMARY KEY, parent text REFERENCES parents {option})",
+        "CREATE TABLE parents (id text PRIMARY KEY NOT NULL)",
+        "CREATE TABLE children (id text PRIMARY KEY NOT NULL, "
+        f"parent text REFERENCES parents {option})",
         "INSERT INTO parents VALUES ('old')",
     )
     return unchecked(url, parents=Rows(found["parents"]), parent=Rows(found["children"]))
@@ -420,7 +423,7 @@ def test_a_trigger_keeps_its_own_conflict_clause(sqlite):
     tables = items(
         sqlite,
         ITEMS,
-        "CREATE TABLE dirty (id text PRIMARY KEY)",
+        "CREATE TABLE dirty (id text PRIMARY KEY NOT NULL)",
         "INSERT INTO dirty VALUES ('a')",
         *(
             f"CREATE TRIGGER on_{event} AFTER {event} ON items "

@@ -21,7 +21,7 @@ NEGATED = {"read": lambda value: -value, "write": lambda value: -value}
 def mapped(url, variable, type_, *rows, key="id", **functions):
     table = reflected(
         url,
-        f"CREATE TABLE IF NOT EXISTS t (id text PRIMARY KEY, value {type_})",
+        f"CREATE TABLE IF NOT EXISTS t (id text PRIMARY KEY NOT NULL, value {type_})",
         *(f"INSERT INTO t VALUES ({row})" for row in rows),
     )["t"]
     return unchecked(url, **{variable: Rows(table, key=key, value=Converted("value", **functions))})

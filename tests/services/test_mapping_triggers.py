@@ -9,6 +9,7 @@ import psycopg
 import pytest
 import sqlalchemy as sa
 from accordant_runtime import CallRefused, Rows, ServiceError, Tables, load_module, operations
+from accordant_runtime.services.mapping.locking import direct
 from alembic.migration import MigrationContext
 from alembic.operations import Operations
 
@@ -234,7 +235,9 @@ def test_an_initial_value_that_only_callers_know_allows_no_row(file):
 
 def test_a_type_or_a_collation_hides_no_change(url):
     text = "protocol P\nopaque K\nopaque V\nservice Store:\n    v: map K to option V\n"
-    module = module_of(text + "    public operation put(k: K, x: V):\n        if k not in v: v[k] := some x\n")
+    module = module_of(
+        text + "    public operation put(k: K, x: V):\n        if k not in v: v[k] := some x\n"
+    )
     is_sqlite = url.startswith("sqlite")
     metadata = sa.MetaData()
     kind = sa.Text(collation="NOCASE") if is_sqlite else sa.JSON()
@@ -292,8 +295,10 @@ def copy_table(url, theatre):
 
 
 @pytest.mark.parametrize("change", [drop_one, drop_all, allow_more, copy_table])
-def test_a_service_without_its_triggers_stops_until_they_are_created(url, change):
+def test_a_service_without_its_triggers_stops_until_they_are_created(url, change, monkeypatch):
     theatre = booked(url)
+    if change is allow_more:  # these still fire, so only the fingerprint shows the change
+        monkeypatch.setattr(direct, "_RECHECK", 0)
     change(url, theatre)
     advice = r"has (no )?triggers? .*tables\.create_triggers"
     with pytest.raises(ServiceError, match=advice):

@@ -175,7 +175,7 @@ def answer(way, *call):
 def rigged():
     url = shared().database()
     sql(url, f"ALTER DATABASE {url.rpartition('/')[2]} SET deadlock_timeout = '30ms'")
-    engine = filled(url)
+    engine = filled(url, "psycopg2")  # which sends one statement at a time
     loop = asyncio.new_event_loop()
     stack = AsyncExitStack()
     with ThreadPoolExecutor(3) as pool, application(url) as watcher:

@@ -8,7 +8,7 @@ import pytest
 import sqlalchemy as sa
 from accordant.modelcheck.liveness import eventually
 from accordant.verdict import Unknown
-from accordant_runtime import Rows
+from accordant_runtime import Rows, ServiceError
 from accordant_runtime.services.connection import CallRefused
 
 from tests.command.running import run
@@ -168,8 +168,8 @@ def test_one_type_has_one_sequence(sqlite):
 @pytest.mark.ci
 def test_an_operation_that_is_not_public_draws_no_number(sqlite):
     text = f"{ORDERS}role Web:\n    async on start: await Store.place()\n"
-    [outcome] = results(shop(sqlite), ("place",), text=text)
-    assert "with `fresh` in a `public operation`" in str(outcome)
+    with pytest.raises(ServiceError, match="with `fresh` in a `public operation`"):
+        results(shop(sqlite), text=text)
 
 
 def test_other_stores_draw_uuids(sqlite):

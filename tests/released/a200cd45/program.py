@@ -53,6 +53,7 @@ def opened(module, file="books.db", create=False):
     tables.add_models(books, "Store", metadata)
     if create:
         metadata.create_all(engine)
+    tables.create_triggers(books, "Store")  # the step of 0.11.0
     with engine.connect() as connection:
         yield operations(books.StoreOperations, tables, connection), connection, metadata
     engine.dispose()

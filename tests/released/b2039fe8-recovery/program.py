@@ -59,7 +59,9 @@ def modules():
 def mapped(module, *variables):
     engine = sa.create_engine("sqlite:///items.db")
     rows = Rows(sa.Table("items", sa.MetaData(), autoload_with=engine))
-    return start(module, role="Front", services={"Store": Tables(engine, **dict.fromkeys(variables, rows))}, log_level="error")
+    tables = Tables(engine, **dict.fromkeys(variables, rows))
+    tables.create_triggers(module, "Store")  # the step of 0.11.0
+    return start(module, role="Front", services={"Store": tables}, log_level="error")
 
 
 def add(node):

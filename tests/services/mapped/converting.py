@@ -65,7 +65,9 @@ def check(file, url):
             async with opened(service_in(file), unchecked(stock=Rows(Item, key="name"))):
                 pass
 
-    columns = '"the id" text PRIMARY KEY, kept text, "in %s" int, name text UNIQUE, code text'
+    columns = (
+        '"the id" text PRIMARY KEY NOT NULL, kept text, "in %s" int, name text UNIQUE, code text'
+    )
     sql(url, f"CREATE TABLE kept ({columns}, note text)")
     Item.objects.create(id="old", kept="y", stock=0, name="old")
     connection.close()
