@@ -31,8 +31,9 @@ class _Transaction(NamedTuple):
     def open_source(self) -> Any:
         """Return the session or connection, or None if the transaction has ended."""
         source = self.source()
-        is_latest = source is not None and _begun.get(source, 0) == self.number
-        return source if is_latest and source.in_transaction() else None
+        if source is None or _begun.get(source, 0) != self.number:
+            return None
+        return source if source.in_transaction() else None
 
 
 _used: Final = ContextVar[tuple[_Transaction, ...]]("accordant.transactions", default=())

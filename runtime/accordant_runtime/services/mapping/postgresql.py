@@ -45,7 +45,7 @@ from accordant_runtime.services.mapping.dialect import (
 from accordant_runtime.services.mapping.models import TIMES, Convert, Field, Kind, Misfit, Model
 from accordant_runtime.services.mapping.sessions import Sessions
 from accordant_runtime.services.mapping.statements import Expression, Infix, Term, call
-from accordant_runtime.services.mapping.triggers.policy import PREFIX
+from accordant_runtime.services.mapping.triggers.policy import PREFIX, Triggers
 from accordant_runtime.services.mapping.triggers.postgresql import PostgreSQLTriggers, ending
 from accordant_runtime.services.sql.transaction import Result, Statement
 
@@ -214,7 +214,7 @@ class PostgreSQL:
         self._locks = locks
         self._is_borrowed = is_borrowed
         self.run: Run = server.run
-        self.triggers = PostgreSQLTriggers(self)
+        self.triggers: Triggers = PostgreSQLTriggers(self)
         self._server = server
         self._sessions = sessions
         self._adapters = adapters() if sessions is None else None

@@ -38,7 +38,7 @@ from accordant_runtime.services.mapping.dialect import (
 )
 from accordant_runtime.services.mapping.models import TIMES, Convert, Field, Kind, Misfit, Model
 from accordant_runtime.services.mapping.statements import Expression, Infix, Term, call
-from accordant_runtime.services.mapping.triggers.policy import PREFIX
+from accordant_runtime.services.mapping.triggers.policy import PREFIX, Triggers
 from accordant_runtime.services.mapping.triggers.sqlite import SQLiteTriggers, ending
 from accordant_runtime.services.sql.transaction import Failure, Result, Statement, Violation
 
@@ -89,7 +89,7 @@ class SQLite:
 
     def __init__(self, run: Run) -> None:
         self.run = run
-        self.triggers = SQLiteTriggers(run)
+        self.triggers: Triggers = SQLiteTriggers(run)
 
     def _query(self, text: str, *values: str) -> list[Any]:
         return self.run([(text, values)])[0]
