@@ -4,9 +4,11 @@ Each test that meets a refusal follows its advice, and goes on.
 """
 
 import asyncio
+import sqlite3
 import subprocess
 import sys
 import threading
+from contextlib import closing
 from dataclasses import replace
 from functools import partial
 
@@ -31,7 +33,15 @@ from sqlalchemy.orm import DeclarativeBase, Mapped, Session, mapped_column
 
 from tests.servers.postgresql import shared
 from tests.services import test_mapping
-from tests.services.mapped.support import ROOT, built, in_own_process, module_file, service_in, sql
+from tests.services.mapped.support import (
+    ROOT,
+    application,
+    built,
+    in_own_process,
+    module_file,
+    service_in,
+    sql,
+)
 from tests.services.mapped.with_sqlalchemy import engine_for
 
 pytestmark = pytest.mark.ci
@@ -598,3 +608,15 @@ def test_a_restore_is_noticed_but_no_rollback_is_taken_for_one(url):
         theatre.store.top_up("r", "ann", 1)
     theatre.tables.waive("audit")
     assert theatre.store.top_up("r", "ann", 1)
+
+
+@pytest.mark.regression
+def test_a_restore_is_noticed_if_calls_have_written_only_mapped_rows(file):
+    theatre = Theatre(file)
+    assert theatre.store.book("t", "a", "ann")
+    with closing(application(file)) as live, closing(sqlite3.connect(":memory:")) as backup:
+        live.backup(backup)
+        assert theatre.store.book("u", "b", "ann")
+        backup.backup(live)
+    with pytest.raises(ServiceError, match="as after a restore"):
+        theatre.store.book("v", "b", "bob")

@@ -4,15 +4,19 @@ import sqlite3
 import subprocess
 import threading
 from contextlib import closing
+from datetime import datetime
+from decimal import Decimal
+from textwrap import indent
 
 import psycopg
 import pytest
 import sqlalchemy as sa
 from accordant_runtime import CallRefused, Rows, ServiceError, Tables, load_module, operations
 from accordant_runtime.services.mapping.locking import direct
-from alembic.migration import MigrationContext
-from alembic.operations import Operations
+from alembic import command
+from alembic.config import Config
 
+from tests.manual import block
 from tests.servers.postgresql import PostgreSQL, shared, wait_until
 from tests.services import test_mapping, test_mapping_defaults
 from tests.services.mapped.support import (
@@ -233,23 +237,27 @@ def test_an_initial_value_that_only_callers_know_allows_no_row(file):
     refused(file, "INSERT INTO items VALUES ('b', 3)", "create a row")
 
 
-def test_a_type_or_a_collation_hides_no_change(url):
-    text = "protocol P\nopaque K\nopaque V\nservice Store:\n    v: map K to option V\n"
+def values(url, kind):
+    """Return an operation that stores a value in a column of some type."""
     module = module_of(
-        text + "    public operation put(k: K, x: V):\n        if k not in v: v[k] := some x\n"
+        "protocol P\nopaque K\nopaque V\nservice Store:\n    v: map K to option V\n"
+        "    public operation put(k: K, x: V):\n        v[k] := some x\n"
+        "    public operation has(k: K): bool = k in v\n"
     )
-    is_sqlite = url.startswith("sqlite")
     metadata = sa.MetaData()
-    kind = sa.Text(collation="NOCASE") if is_sqlite else sa.JSON()
     table = sa.Table("t", metadata, sa.Column("k", sa.Text, primary_key=True), sa.Column("v", kind))
     tables = Tables(engine_for(url), v=Rows(table))
     tables.add_models(module, "Store", metadata)
     metadata.create_all(tables.database)
-    operations(module.StoreOperations, tables, tables.database).put("a", "x")
-    refused(url, f"UPDATE t SET v = '{'X' if is_sqlite else '"X"'}'", r"t\.v")
-    with tables.database.begin() as connection:
-        connection.execute(table.insert().values(k="b", v=None))
-        connection.execute(sa.text("UPDATE t SET v = v"))
+    return operations(module.StoreOperations, tables, tables.database).put
+
+
+def test_a_type_or_a_collation_hides_no_change(url):
+    is_sqlite = url.startswith("sqlite")
+    values(url, sa.Text(collation="NOCASE") if is_sqlite else sa.JSON())("a", "x")
+    other, none = ("'X'", "NULL") if is_sqlite else ("""'"X"'""", "'null'")
+    refused(url, f"UPDATE t SET v = {other}", r"t\.v")
+    sql(url, f"INSERT INTO t VALUES ('b', {none})", "UPDATE t SET v = v")
 
 
 def test_partitions_are_guarded_and_schemas_can_be_renamed(server):
@@ -270,7 +278,104 @@ def test_partitions_are_guarded_and_schemas_can_be_renamed(server):
     refused(server, "UPDATE moved.early SET stock = 0", "only operations")
 
 
+@pytest.mark.parametrize(
+    ("kind", "first", "second"),
+    [
+        (sa.Numeric(10, 2), Decimal("1.5"), Decimal("1.5")),
+        (sa.DateTime(timezone=True), *[datetime.fromisoformat("2030-01-01 12:00+02:00")] * 2),
+    ],
+    ids=["decimal", "time"],
+)
+def test_a_call_may_write_the_value_that_a_row_has(server, kind, first, second):
+    put = values(server, kind)
+    put("a", first)
+    put("a", second)
+    assert sql(server, "SELECT v FROM t") == [(second,)]
+
+
+def test_a_listener_can_choose_the_tenant_on_its_cursor(server):
+    tenant = ["public"]
+    sql(server, "CREATE SCHEMA other")
+    first = Theatre(server)
+    engine = sa.create_engine(first.engine.url, poolclass=sa.StaticPool)
+
+    def choose(_connection, cursor, *_):
+        cursor.execute(f"SET search_path = {tenant[0]}")
+
+    sa.event.listen(engine, "before_cursor_execute", choose)
+    for tenant[0] in "other", "public":
+        first.metadata.create_all(engine)
+    tables = Tables(**first.tables.variables)
+    store = operations(seats().StoreOperations, tables.waive("models"), engine)
+    for tenant[0] in "public", "other":
+        assert [store.top_up(payment, "ann", 1) for payment in "ppq"] == [True, False, True]
+    engine.dispose()
+    assert (
+        sql(server, "SELECT credit FROM guests UNION ALL SELECT credit FROM other.guests")
+        == [(2,)] * 2
+    )
+
+
 # --- the schema ---
+
+
+def test_open_connections_go_on_after_a_change_of_type(server):
+    theatre = booked(server)
+    with theatre.engine.connect() as connection:
+        assert theatre.on(connection).top_up("q", "ann", 1)
+        connection.commit()
+        sql(server, "ALTER TABLE guests ALTER credit TYPE bigint")
+        with pytest.raises(ServiceError, match="create_triggers"):
+            theatre.on(connection).top_up("r", "ann", 1)
+        connection.rollback()
+        sql(server, "ALTER TABLE seats RENAME taken TO booked")
+        with pytest.raises(psycopg.ProgrammingError, match="call its `create_triggers`"):
+            sql(server, "UPDATE seats SET label = 'x'")
+        sql(server, "ALTER TABLE seats RENAME booked TO taken")
+        theatre.tables.create_triggers(seats(), "Store")
+        assert theatre.on(connection).top_up("r", "ann", 1)
+
+
+def test_an_old_version_runs_with_the_triggers_of_a_new_one_and_leaves_them(file):
+    old = (
+        "protocol Shop\nopaque Key\nservice Store:\n    stock: map Key to int\n"
+        "    public operation put(key: Key, n: int):\n        stock[key] := n\n"
+    )
+    new = old.replace("    public", "    open: set Key\n    public") + (
+        "        if stock[key] > 0: open += key\n"
+    )
+    found = reflected(file, test_mapping.ITEMS, "CREATE TABLE open (id text PRIMARY KEY)")
+    engine = engine_for(file)
+
+    def deploy(module, **rows):
+        tables = Tables(engine, stock=Rows(found["items"]), **rows)
+        tables.add_models(module, "Store", metadata := sa.MetaData())
+        metadata.create_all(engine)
+        return operations(load_module(module).StoreOperations, tables, engine)
+
+    deploy(built(old)).put("a", 1)
+    newer = deploy(built(new, old), open=Rows(found["open"]))
+    newer.put("b", 1)
+    deploy(built(old)).put("a", 2)
+    refused(file, "DELETE FROM open", "open.id")
+    newer.put("b", 2)
+
+
+def test_a_server_that_checks_no_function_is_not_taken_for_a_restore(server):
+    theatre = Theatre(server)
+    with theatre.engine.connect() as connection:
+        connection.exec_driver_sql("SET check_function_bodies = off")
+        assert theatre.on(connection).top_up("p", "ann", 1)
+        with pytest.raises(sa.exc.IntegrityError):
+            connection.exec_driver_sql("UPDATE guests SET credit = 9")
+
+
+def test_a_row_with_the_id_minus_one_is_in_nobodys_way(file):
+    columns = COLUMNS.replace("number int", "number integer")
+    first = "INSERT INTO items VALUES (-1, 'a', 1, NULL, 1)"
+    items(file, f"CREATE TABLE items ({columns})", first).add("b")
+    sql(file, "INSERT INTO items (id, stock) VALUES ('c', 7)")
+    refused(file, "REPLACE INTO items (number, id, stock) VALUES (-1, 'd', 7)", "delete")
 
 
 def drop_one(url, theatre):
@@ -311,16 +416,43 @@ def test_a_service_without_its_triggers_stops_until_they_are_created(url, change
     refused(url, "UPDATE guests SET credit = 0", "guests.credit")
 
 
-def test_alembic_takes_one_call_after_its_migrations(url):
+ENVIRONMENT = """\
+from alembic import context
+
+engine, store, credit = context.config.attributes["given"]
+target_metadata = None
+with engine.connect() as connection:
+{}
+    with context.begin_transaction():
+        context.run_migrations()
+"""
+REVISION = """\
+import sqlalchemy as sa
+from alembic import op
+
+revision, down_revision = {!r}, {!r}
+
+def upgrade():
+    {}
+"""
+
+
+def test_alembic_creates_them_after_each_revision(url, tmp_path):
     theatre = booked(url)
-    theatre.tables.drop_triggers(seats(), "Store")
-    for _ in range(2):
-        with theatre.engine.connect() as connection:
-            context = MigrationContext.configure(connection)
-            with connection.begin(), Operations(context).batch_alter_table("seats") as table:
-                table.alter_column("label", type_=sa.String(80))
-            theatre.tables.create_triggers(seats(), "Store", connection)
-        refused(url, "UPDATE seats SET taken = false", "seats.taken")
+    theatre.tables.drop_triggers(seats(), "Store")  # as in the database of an earlier release
+    configure = block("docs/reference/runtime/mapped-tables.md", "python", "on_version_apply")
+    (tmp_path / "env.py").write_text(ENVIRONMENT.format(indent(configure, "    ")))
+    (tmp_path / "versions").mkdir()
+    copying = 'with op.batch_alter_table("seats") as t: t.alter_column("label", type_=sa.String(9))'
+    freeing = 'op.execute("UPDATE seats SET taken = false")'
+    for name, before, code in ("a", None, "pass"), ("b", "a", copying), ("c", "b", freeing):
+        (tmp_path / f"versions/{name}.py").write_text(REVISION.format(name, before, code))
+    config = Config(attributes={"given": (theatre.engine, theatre.tables, seats())})
+    config.set_main_option("script_location", str(tmp_path))
+    command.upgrade(config, "a")
+    assert not theatre.store.book("u", "a", "bob")
+    with pytest.raises(sa.exc.IntegrityError, match=r"seats\.taken"):
+        command.upgrade(config, "c")
     assert not theatre.store.book("u", "a", "bob")
 
 

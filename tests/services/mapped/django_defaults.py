@@ -155,8 +155,16 @@ def stale_objects(shop, store):
     assert not store.book("u", "a", "bob")
     loaded.pk, loaded.name = None, "copy"
     loaded.save()
-    shop.Seat(pk=77, name="numbered").save()
+    (numbered := shop.Seat(pk=77, name="numbered")).save()
     assert seats.count() == 3
+    assert store.book("n", "numbered", "ann")
+    numbered.save()
+    assert seats.get(pk=77).taken
+    other = seats.get(name="copy")
+    seats.filter(name="copy").delete()
+    other.pk, other.name = 77, "numbered"
+    with refused():
+        other.save()
 
 
 def origins(shop, store):
@@ -311,9 +319,10 @@ def dumps(shop, store, folder):
     rows = json.loads(Path(folder, "dump.json").read_text())
     Path(folder, "dump.json").write_text(json.dumps(rows[::-1]))  # as with a later app's models
     call_command("flush", interactive=False, verbosity=0)
-    call_command("loaddata", f"{folder}/dump.json", verbosity=0)
-    with refused():
-        shop.Guest.objects.update(credit=0)
+    with transaction.atomic():
+        call_command("loaddata", f"{folder}/dump.json", verbosity=0)
+        with refused():
+            shop.Guest.objects.update(credit=0)
     assert store.top_up("r", "ann", 1)
     with refused():
         call_command("loaddata", f"{folder}/dump.json", verbosity=0)

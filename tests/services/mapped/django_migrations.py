@@ -81,6 +81,13 @@ def main(url, folder):
         there_and_back(WIDEN, "RunPython(free)")
     is_guarded()
     there_and_back('RenameField("Seat", "taken", "booked")')
+    # Without a unique key the mapping does not fit, so the table keeps its earlier triggers.
+    with pytest.raises(IntegrityError, match=r"shop_seat\.taken"):
+        there_and_back(
+            'AlterField("Seat", "name", models.CharField(max_length=40))',
+            'RemoveField("Voucher", "seat")',
+            "RunPython(free)",
+        )
     there_and_back('RenameModel("Guest", "Visitor")', 'RemoveField("Visitor", "credit")')
 
     shop.tables.waive("guard")

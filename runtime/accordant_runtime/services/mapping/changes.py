@@ -35,6 +35,7 @@ from accordant_runtime.services.mapping.layout import (
 from accordant_runtime.services.mapping.models import Field
 from accordant_runtime.services.mapping.transaction import MappedTransaction
 from accordant_runtime.services.mapping.triggers.policy import Policy
+from accordant_runtime.services.spellings.splitting import canonical
 from accordant_runtime.services.sql.tables import Keys
 from accordant_runtime.services.sql.transaction import Violation
 from accordant_runtime.types import OpaqueShape
@@ -276,11 +277,13 @@ def _is_initial(variable: Variable, row: Row | None, write: Write | None) -> boo
 
 
 def _holds(column: Column, wire: Wire, value: Any) -> bool:
+    """A write that would change nothing is left out, since the triggers would not count it."""
     with suppress(Unfit):  # an operation may overwrite what it could not read
         found = column.decode(wire)
         # Python finds 1, 1.0 and True equal, also inside tuples. A JSON column keeps them apart.
-        is_opaque = isinstance(column.shape, OpaqueShape)
-        return bool(found == value and not (is_opaque and repr(found) != repr(value)))
+        if isinstance(column.shape, OpaqueShape) and repr(found) != repr(value):
+            return canonical(found) == canonical(value) and not column.shows(wire, value)
+        return bool(found == value)
     return False
 
 

@@ -17,7 +17,14 @@ from typing import Any, Final
 from accordant_runtime.services.mapping.compiler import Slot
 from accordant_runtime.services.mapping.conversions import EPOCH, Unfit, conversion
 from accordant_runtime.services.mapping.dialect import Dialect, StoredColumn, Wire
-from accordant_runtime.services.mapping.models import SESSION_ZONE, Convert, Field, Kind, Misfit
+from accordant_runtime.services.mapping.models import (
+    SESSION_ZONE,
+    TIMES,
+    Convert,
+    Field,
+    Kind,
+    Misfit,
+)
 from accordant_runtime.services.mapping.rows import Converted
 from accordant_runtime.services.spellings.splitting import canonical
 from accordant_runtime.services.sql.transaction import Violation
@@ -118,6 +125,12 @@ class Column:
         for wire, kept in zip(wires, self._dialect.rewritten(self.stored, wires), strict=True):
             if kept != wire and not self.have_one_value(wire, kept):
                 raise self._refusal("would be rounded or rewritten")
+
+    def shows(self, wire: Wire, value: Any) -> bool:
+        """Whether the column would store a value in another form than that of an equal one."""
+        if not {Kind.DECIMAL, *TIMES}.isdisjoint((self.field.kind, *self.stored.kinds)):
+            return False  # it chooses their spelling
+        return [*self._dialect.rewritten(self.stored, [self.encode(value)])] != [wire]
 
     def have_one_value(self, wire: Wire, other: Wire) -> bool:
         """Whether two forms are read as the same value."""

@@ -61,7 +61,7 @@ class Tables:
     def create_triggers(self, module: ModuleLike, service: str, database: object = None) -> None:
         """Create or update the triggers that keep other code from changing the mapped values.
 
-        Call it after each run of Alembic's. `database` is an `Engine` or a `Connection` of
+        Have Alembic call it after each revision. `database` is an `Engine` or a `Connection` of
         SQLAlchemy, or an alias of Django, and by default this object's. A variable that does not
         fit the database yet is left out. Raises `ServiceError`.
         """

@@ -111,12 +111,13 @@ def start_tenant(
 
 def check_added(declaration: Declaration, variables: Iterable[Variable]) -> None:
     """Raise `ServiceError` unless the variables that an upgrade adds have their initial values."""
-    for table in _with_rows(declaration, variables):
-        raise ServiceError(
-            f"{declaration.name}: this version maps {table}, which has rows, and the proof of the "
-            'upgrade assumes none. Empty it, or start once with `tables.waive("audit")` and then '
-            "run `accordant audit`"
-        )
+    for variable in variables:
+        for table in _with_rows(declaration, [variable]):
+            raise ServiceError(
+                f"{declaration.name}: this version maps {table}, which has rows with entries of "
+                f"the new `{variable.name}`, and the proof of the upgrade assumes its initial "
+                'value. Start once with `tables.waive("audit")`, and then run `accordant audit`'
+            )
 
 
 def _with_rows(declaration: Declaration, variables: Iterable[Variable]) -> Iterator[str]:

@@ -293,7 +293,8 @@ class _Worker(LockingTransactions):
         stored as it is and that our triggers have fired, and those refuse all else that it would
         change. But a deletion depends on the foreign keys that were found at the start.
         """
-        counts = bool(writes) and self._counts(lender)
+        has_written = writes or (lender.is_sqlite and self._written)  # whose rows are stored by now
+        counts = bool(has_written) and self._counts(lender)
         counting = [restores.count(self._own, is_sqlite=lender.is_sqlite)] if counts else []
         is_guarded = self._followed is None and all(table.policy for table in self._written)
         now = time.monotonic()

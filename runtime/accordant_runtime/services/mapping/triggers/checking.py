@@ -23,7 +23,7 @@ from accordant_runtime.services.mapping.triggers.policy import (
     Rule,
 )
 from accordant_runtime.services.sql.tables import digest, table_name
-from accordant_runtime.services.sql.transaction import Violation
+from accordant_runtime.services.sql.transaction import Statement, Violation
 
 
 class Guards:
@@ -55,32 +55,52 @@ class Guards:
                 raise self._refusal(table, "has no trigger that keeps other code from changing it")
             if len(found) > 1 or not found[0].is_intact:
                 raise self._refusal(table, "has triggers that are disabled, missing or changed")
-            if not found[0].policy.covers(wanted):
-                raise self._refusal(table, "has triggers that allow more than this mapping does")
+            if not _serves(found[0].policy, wanted, table):
+                raise self._refusal(
+                    table, "has triggers that were made for another mapping or other columns"
+                )
 
-    def create(self, tables: Iterable[MappedTable], *, keeping: Collection[str] = ()) -> None:
+    def create(
+        self, tables: Iterable[MappedTable], *, keeping: Collection[str] = (), is_old: bool = False
+    ) -> None:
         """Give some tables their triggers, except those that have rules for `keeping` variables.
 
-        Other tenants' tables keep theirs, but a table without any mapped variable loses them.
+        Other tenants' tables keep theirs, but a table without any mapped variable loses them. A
+        version that `is_old` keeps all that serve it, since a newer one may rely on them.
         """
         triggers = self._dialect.triggers
         outdated = [one for one in self.own if _variables(one).isdisjoint(self._given)]
         new = []
         for table in tables:
-            wanted = triggers.completed(self._wanted(table), table.stored)
-            found = self._on(table)
+            wanted, found = self._wanted(table), self._on(table)
             is_current = [(one.policy, one.is_intact) for one in found] == [(wanted, True)]
-            if not is_current and all(_variables(one).isdisjoint(keeping) for one in found):
+            are_kept = any(
+                (is_old and one.is_intact and _serves(one.policy, wanted, table))
+                or not _variables(one).isdisjoint(keeping)
+                for one in found
+            )
+            if not (is_current or are_kept):
                 outdated += found
-                new += triggers.dropping(wanted.name) + triggers.creating(wanted, table.stored)
-        self.drop(outdated)
-        self._dialect.run(new)
-        self._found = triggers.found()
+                new += triggers.dropping(wanted.name)
+                new += triggers.creating(wanted, table.stored.location)
+        self.drop([] if is_old else outdated)
+        self._change(new)
+
+    def restore(self, policies: Iterable[Policy]) -> None:
+        """Create the triggers of some earlier policies again, if they are gone and still fit."""
+        present = {one.policy.name for one in self.own}
+        gone = (policy for policy in policies if policy.name not in present)
+        self._change([one for policy in gone for one in self._dialect.triggers.restoring(policy)])
+
+    def _change(self, statements: Sequence[Statement]) -> None:
+        if statements:
+            self._dialect.run(statements)
+            self._found = self._dialect.triggers.found()
 
     def drop(self, found: Iterable[Found]) -> None:
         """Drop some of this service's triggers."""
         dropping = self._dialect.triggers.dropping
-        self._dialect.run([one for policy, *_ in found for one in dropping(policy.name)])
+        self._change([one for policy, *_ in found for one in dropping(policy.name)])
 
     def _is_own(self, found: Found) -> bool:
         return (found.schema, found.policy.own) == (self._dialect.own_schema(), self._own)
@@ -111,7 +131,7 @@ class Guards:
                     "each proof assumes that its service is the only writer. Put both into one "
                     "service; if the other is no longer used, call its `drop_triggers`"
                 )
-        return policy
+        return self._dialect.triggers.completed(policy, table.stored)
 
     def _rule(self, variable: Variable) -> Rule:
         columns = columns_of(variable.value) if variable.value else ()
@@ -141,13 +161,19 @@ class Guards:
     def _refusal(self, table: MappedTable, problem: str) -> Misfit:
         call = f'`tables.create_triggers(MODULE, "{self._service}")`'
         if all(is_of_django(rows.model) for rows in self._given.values()):
-            advice = f"Run `migrate`, or without `add_models`, call {call}"
+            advice = f"Run `migrate`; in a data migration, or without `add_models`, call {call}"
         else:
-            advice = f"Call {call} after your migrations"
+            advice = f"Call {call}, and have Alembic do so after each revision"
         return Misfit(
             f"{table.stored.name} {problem}. {advice}. If other code may have changed its rows "
             "meanwhile, run `accordant audit`"
         )
+
+
+def _serves(policy: Policy, wanted: Policy, table: MappedTable) -> bool:
+    """The policy of a newer version may have a column that a downgrade has dropped."""
+    columns = {name.lower() for name in table.stored.columns}
+    return policy.covers(wanted) and columns >= {name.lower() for name in policy.values}
 
 
 def _variables(found: Found) -> set[str]:

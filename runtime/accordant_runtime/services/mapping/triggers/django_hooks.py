@@ -51,7 +51,7 @@ def _before_migrating(app_config: Any, using: str, plan: Any = None, **_: object
     The next one may be a data migration, so the triggers follow each. Django's content types add
     their operations to the plan in the same way.
     """
-    if plan and _is_first(app_config) and any(_run_all(creating.exist, using)):
+    if plan and _is_first(app_config) and any(_run_all(creating.policies, using)):
         is_sqlite = _db.connections[using].vendor == "sqlite"
         for migration, is_backwards in plan:
             order = -1 if is_backwards else 1
@@ -62,9 +62,21 @@ def _before_migrating(app_config: Any, using: str, plan: Any = None, **_: object
 def _steps(operations: Collection[Any], is_sqlite: bool, is_backwards: bool) -> Iterator[Any]:
     removal = _migrations.AddField if is_backwards else _migrations.RemoveField
     for operation in operations:
+        earlier: dict[str, Any] = {}
+        yield _Step(partial(_note, earlier))
         if is_sqlite and isinstance(operation, removal):  # which fails if a trigger has the column
             yield _Step(creating.drop)
-        yield from (operation, _Step(creating.create))
+        yield from (operation, _Step(partial(_restore, earlier)))
+
+
+def _note(earlier: dict[str, Any], declaration: Declaration, *others: Any) -> None:
+    earlier[table_name(declaration)] = creating.policies(declaration, *others)
+
+
+def _restore(
+    earlier: dict[str, Any], declaration: Declaration, tables: Tables, lender: Any
+) -> None:
+    creating.create(declaration, tables, lender, earlier[table_name(declaration)])
 
 
 class _Step(_migrations.operations.base.Operation):  # type: ignore[misc]
@@ -89,7 +101,10 @@ def _migrated(app_config: Any, using: str, **_: object) -> None:
 
 
 def _loaded(instance: Any, created: bool, raw: bool, using: str, **_: object) -> None:
-    """A dump with the identity has the whole state, whose other rows may follow."""
+    """A dump with the identity has the whole state, whose other rows may follow.
+
+    Django ends a load by checking the constraints. Other code that loads objects just commits.
+    """
     if raw and created and instance.pk == "identity":
         connection = _db.connections[using]
         is_sqlite = connection.vendor == "sqlite"
@@ -101,7 +116,16 @@ def _loaded(instance: Any, created: bool, raw: bool, using: str, **_: object) ->
                     cursor.execute(text)
 
         execute(waivers.lifting(owns, is_sqlite=is_sqlite, scope="LOCAL"))
-        connection.on_commit(partial(execute, waivers.restoring(owns, is_sqlite=is_sqlite)))
+        restore = partial(execute, waivers.restoring(owns, is_sqlite=is_sqlite))
+        connection.on_commit(restore)
+        check = connection.check_constraints
+
+        def end_load(*arguments: object, **options: object) -> None:
+            connection.check_constraints = check
+            restore()
+            check(*arguments, **options)
+
+        connection.check_constraints = end_load
 
 
 def _own_tables_first(flush: Callable[..., list[str]]) -> Callable[..., list[str]]:

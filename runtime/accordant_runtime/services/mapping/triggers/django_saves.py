@@ -179,13 +179,15 @@ def _update_row(
     options, state = rows.model._meta, instance._state
     if options.db_table not in _columns:
         return update(instance, rows, alias, key, values, named, *more)
-    has_its_key = all(one.attname in _loaded(instance) for one in options.pk_fields)
+    keys = options.pk_fields
+    has_its_key = all(_is_unchanged(instance, one, getattr(instance, one.attname)) for one in keys)
     is_whole = named is None or getattr(state, "accordant_is_whole", False)
     if is_whole and has_its_key and not state.adding and state.db == alias:
         values = [one for one in values if not _is_unchanged(instance, one[0], one[2])]
-    # A rollback may undo the write, so it is unknown what such a column holds.
-    _forget(instance, {field.attname for field, _, _ in values})
-    return update(instance, rows, alias, key, values, named, *more)
+    updated = update(instance, rows, alias, key, values, named, *more)
+    if updated:  # a rollback may undo the write, so it is unknown what such a column holds
+        _forget(instance, {field.attname for field, _, _ in values})
+    return updated
 
 
 _models.signals.class_prepared.connect(_watch_model)

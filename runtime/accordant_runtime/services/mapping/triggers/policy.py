@@ -36,8 +36,8 @@ class Rule(msgspec.Struct, frozen=True):
         """Whether this refuses all that another does. A newer version may have more columns."""
         if not (set(other.columns) <= set(self.columns) and self.allowed <= other.allowed):
             return False
-        if self.initial is None or other.initial is None:
-            return self.initial is None
+        if self.initial is None or other.initial is None:  # only one version may know that value
+            return self.initial is None or not other.is_owner
         pairs = zip(other.columns, other.initial, strict=True)
         return set(pairs) <= set(zip(self.columns, self.initial, strict=True))
 
@@ -46,7 +46,8 @@ class Policy(msgspec.Struct, frozen=True):
     """The `rules` of a `service`, which has an `own` table, for a `table` with some `key` columns.
 
     It is stored in the triggers, whose names begin with `name`. In SQLite, `unique` has the columns
-    and collations by which a new row can replace another.
+    and collations by which a new row can replace another; the row's id has no collation. In
+    PostgreSQL, each mapped column has one of the `types`.
     """
 
     name: str
@@ -56,6 +57,7 @@ class Policy(msgspec.Struct, frozen=True):
     key: tuple[str, ...]
     rules: tuple[Rule, ...]
     unique: tuple[tuple[tuple[str, str], ...], ...] = ()
+    types: frozenset[str] = frozenset()
     format: int = 1
 
     @property
@@ -69,9 +71,9 @@ class Policy(msgspec.Struct, frozen=True):
         return [column for rule in self.rules for column in rule.columns]
 
     def covers(self, other: Policy) -> bool:
-        """Whether this refuses all that another does."""
+        """Whether this refuses all that another does, and is for the same columns."""
         is_covered = (any(own.covers(rule) for own in self.rules) for rule in other.rules)
-        return set(self.key) == set(other.key) and all(is_covered)
+        return set(self.key) == set(other.key) and self.types >= other.types and all(is_covered)
 
     def against(self, use: Use) -> list[Rule]:
         """Return the rules that do not allow a write."""
@@ -100,11 +102,14 @@ class Triggers(Protocol):
     def completed(self, policy: Policy, table: StoredTable) -> Policy:
         """Return a policy with what this kind of database adds to it."""
 
-    def creating(self, policy: Policy, table: StoredTable) -> list[Statement]:
+    def creating(self, policy: Policy, table: TableName) -> list[Statement]:
         """Return what creates the triggers of a policy, once those of its name are dropped."""
 
     def dropping(self, name: str) -> list[Statement]:
         """Return what drops the triggers of a name, if there are any."""
+
+    def restoring(self, policy: Policy) -> list[Statement]:
+        """Return what creates triggers again that a migration has dropped, if they still fit."""
 
     def announcing(self, counts: Mapping[Policy, int]) -> list[Statement]:
         """Return what lets the service make so many changes; see `Conditions.counts`."""
@@ -161,6 +166,15 @@ class Conditions:
             f"during a call of {policy.service}; take that out, and let the operation do it"
         )
 
+    @property
+    def outdated(self) -> str:
+        """The message for triggers whose columns have changed."""
+        return (
+            f"{SIGNATURE}a migration has changed the columns of {self._policy.table} that "
+            f"{self._policy.service} maps. With the code that is to run, call its "
+            "`create_triggers`, or run Django's `migrate`"
+        )
+
     def _of_update(self, rule: Rule) -> Iterator[tuple[str, str]]:
         advice = "change it. Call one, and make the field read-only in forms"
         for column in rule.columns:
@@ -200,8 +214,9 @@ class Conditions:
         return ", ".join(f"{self._policy.table}.{column}" for column in columns or self._policy.key)
 
     def _message(self, rule: Rule, columns: Sequence[str], advice: str, use: Use) -> str:
+        has = "has its key in" if columns and columns[0] in self._policy.key else "is in"
         return (
-            f"{SIGNATURE}`{rule.variable}` of {self._policy.service} is in {self._label(columns)}, "
+            f"{SIGNATURE}`{rule.variable}` of {self._policy.service} {has} {self._label(columns)}, "
             f"so only operations may {advice}; if the spec declares this write, give its `Rows` "
             f'others_may=["{use.value}"], and migrate'
         )

@@ -2,14 +2,17 @@
 
 Only the function's body names columns, since a trigger's own definition would keep migrations from
 changing their types. It names no schema, so that one can be renamed or cloned. After a column is
-renamed, it fails until it is created again.
+renamed or gets another type, it fails until it is created again.
 
 The triggers fire after any others that change the new row, and not on a logical replica.
 """
 
 import json
+import re
 from collections.abc import Iterable, Mapping
 from typing import Final
+
+import msgspec
 
 from accordant_runtime.services.engines.postgresql_session import literal
 from accordant_runtime.services.mapping.dialect import Dialect, StoredTable, TableName, Use, quoted
@@ -75,10 +78,17 @@ BEGIN
         IF has_started IS NULL THEN RETURN NULL; END IF;
     END IF;
     RAISE integrity_constraint_violation USING MESSAGE = problem;
+EXCEPTION WHEN undefined_column OR datatype_mismatch THEN
+    RAISE USING ERRCODE = SQLSTATE, MESSAGE = {outdated};
 END"""
 
-_IS_DUMP: Final = "current_setting('check_function_bodies') = 'off'"
-"""Each script of pg_dump's sets this. One with only data finds the triggers there."""
+_IS_DUMP: Final = (
+    "current_setting('check_function_bodies') = 'off' AND current_setting('search_path') = ''"
+)
+"""Each script of pg_dump's sets these. One with only data finds the triggers there."""
+
+_QUALIFIERS: Final = re.compile(r"^.*\.|\(.*\)")
+"""A type's schema and its limits."""
 
 
 class PostgreSQLTriggers:
@@ -97,25 +107,31 @@ class PostgreSQLTriggers:
         return found
 
     def completed(self, policy: Policy, table: StoredTable) -> Policy:
-        """Return a policy as it is."""
-        return policy
+        """A session keeps a function's plans, which fail once a column has another type."""
+        columns = (table.columns[name] for name in (*policy.key, *policy.values))
+        types = frozenset(f"{one.name} {_QUALIFIERS.sub('', one.type)}" for one in columns)
+        return msgspec.structs.replace(policy, types=types)
 
-    def creating(self, policy: Policy, table: StoredTable) -> list[Statement]:
+    def restoring(self, policy: Policy) -> list[Statement]:
+        """Return nothing, since no change of a table drops its triggers."""
+        return []
+
+    def creating(self, policy: Policy, table: TableName) -> list[Statement]:
         """A partition gets the trigger on rows from its table, but not the one for TRUNCATE."""
         name, function = policy.name, self._function(policy.name)
-        own = f"{quoted(str(self._dialect.own_schema()))}.{quoted(policy.own)}"
+        own = _named(TableName(self._dialect.own_schema(), policy.own))
         texts = [
             f"CREATE FUNCTION {function}() RETURNS trigger LANGUAGE plpgsql "
             f"AS {literal(_body(policy))}",
-            f"CREATE TRIGGER {name} AFTER INSERT OR UPDATE OR DELETE ON {table.sql} "
+            f"CREATE TRIGGER {name} AFTER INSERT OR UPDATE OR DELETE ON {_named(table)} "
             f"FOR EACH ROW EXECUTE FUNCTION {function}()",
             f"CREATE TRIGGER {name}_load AFTER INSERT ON {own} "
             f"FOR EACH ROW WHEN ({_IS_DUMP}) EXECUTE FUNCTION {function}('load')",
         ]
-        for schema, partition in sorted(self._dialect.partitions(table.location)):
+        for partition in sorted(self._dialect.partitions(table)):
             texts.append(
                 f"CREATE TRIGGER {name}_truncate AFTER TRUNCATE "
-                f"ON {quoted(str(schema))}.{quoted(partition)} EXECUTE FUNCTION {function}()"
+                f"ON {_named(partition)} EXECUTE FUNCTION {function}()"
             )
         return [(text, ()) for text in texts]
 
@@ -130,7 +146,7 @@ class PostgreSQLTriggers:
         return [(f"SELECT {', '.join(calls)}", [*map(str, counts.values())])] if calls else []
 
     def _function(self, name: str) -> str:
-        return f"{quoted(str(self._dialect.own_schema()))}.{quoted(name)}"
+        return _named(TableName(self._dialect.own_schema(), name))
 
 
 def ending(policies: Iterable[Policy]) -> list[Statement]:
@@ -141,6 +157,10 @@ def ending(policies: Iterable[Policy]) -> list[Statement]:
     names = map(_counter, policies)
     calls = [f"current_setting('{name}'), set_config('{name}', '', true)" for name in names]
     return [(f"{ENDING} {', '.join(calls)}", ())] if calls else []
+
+
+def _named(name: TableName) -> str:
+    return f"{quoted(str(name.schema))}.{quoted(name.name)}"
 
 
 def _counter(policy: Policy) -> str:
@@ -167,5 +187,6 @@ def _body(policy: Policy) -> str:
         own=literal(policy.own),
         counting="\n    ".join(counting),
         refusing="\n    ".join(refusing),
+        outdated=literal(conditions.outdated),
         not_announced=literal(conditions.not_announced),
     )

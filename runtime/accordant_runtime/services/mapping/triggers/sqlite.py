@@ -11,7 +11,7 @@ They use nothing that an old library lacks, since every program that opens the f
 
 import re
 from collections.abc import Iterable, Iterator, Mapping
-from itertools import groupby
+from itertools import groupby, starmap
 from typing import Final
 
 import msgspec
@@ -44,7 +44,7 @@ _UNIQUE: Final = """
     SELECT list.name, part.name, part.coll
     FROM pragma_index_list(?1) AS list, pragma_index_xinfo(list.name) AS part
     WHERE list."unique" AND NOT list.partial AND part.key
-    UNION ALL SELECT '', name, 'BINARY' FROM pragma_table_info(?1)
+    UNION ALL SELECT '', name, '' FROM pragma_table_info(?1)
     WHERE pk AND NOT EXISTS (SELECT 1 FROM pragma_index_list(?1) WHERE origin = 'pk')
     ORDER BY 1, 2"""
 """A primary key without an index is the row's id."""
@@ -74,12 +74,23 @@ class SQLiteTriggers:
 
     def completed(self, policy: Policy, table: StoredTable) -> Policy:
         """Return a policy with the table's unique indexes."""
-        [rows] = self._run([(_UNIQUE, [table.own_name])])
+        return self._with_indexes(policy)
+
+    def restoring(self, policy: Policy) -> list[Statement]:
+        """Return what creates the triggers of a policy, if its table has all of its columns."""
+        [rows] = self._run([("SELECT name FROM pragma_table_info(?)", [policy.table])])
+        if not {folded(name) for (name,) in rows} >= {*map(folded, (*policy.key, *policy.values))}:
+            return []
+        texts = _triggers(self._with_indexes(policy))
+        return [*self.dropping(policy.name), *((text, ()) for text in texts)]
+
+    def _with_indexes(self, policy: Policy) -> Policy:
+        [rows] = self._run([(_UNIQUE, [policy.table])])
         indexes = {tuple(row[1:] for row in parts) for _, parts in groupby(rows, lambda r: r[0])}
         unique = sorted(parts for parts in indexes if all(column for column, _ in parts))
         return msgspec.structs.replace(policy, unique=tuple(unique))
 
-    def creating(self, policy: Policy, table: StoredTable) -> list[Statement]:
+    def creating(self, policy: Policy, table: TableName) -> list[Statement]:
         """Return what creates the triggers of a policy."""
         return [(text, ()) for text in _triggers(policy)]
 
@@ -125,10 +136,7 @@ def _triggers(policy: Policy) -> Iterator[str]:
 def _against_replacing(policy: Policy, conditions: Conditions) -> Iterator[str]:
     own, table, rules = quoted(policy.own), quoted(policy.table), policy.against(Use.DELETE)
     columns = ", ".join(sorted({quoted(column) for parts in policy.unique for column, _ in parts}))
-    clashes = [
-        " AND ".join(f"found.{quoted(c)} = NEW.{quoted(c)} COLLATE {quoted(n)}" for c, n in parts)
-        for parts in policy.unique
-    ]
+    clashes = [" AND ".join(starmap(_clash, parts)) for parts in policy.unique]
     in_the_way = (
         f"SELECT count(*) AS n FROM {table} AS found "
         f"WHERE {any_of(clashes)} AND {conditions.has_entry('found', rules)}"
@@ -150,6 +158,14 @@ def _against_replacing(policy: Policy, conditions: Conditions) -> Iterator[str]:
         note = f"INSERT INTO {own} SELECT {_IN_THE_WAY}, 'null', n FROM ({query}) WHERE n > 0"
         yield _trigger(policy, f"before_{name}", f"BEFORE {event}", [forget, note])
         yield _trigger(policy, f"after_{name}", f"AFTER {event}", [refuse, forget])
+
+
+def _clash(column: str, collation: str) -> str:
+    """Before an insert, an automatic id is -1. So that row is counted both times."""
+    name = quoted(column)
+    if not collation:
+        return f"found.{name} IN (NEW.{name}, -1)"
+    return f"found.{name} = NEW.{name} COLLATE {quoted(collation)}"
 
 
 def _trigger(policy: Policy, suffix: str, event: str, steps: list[str], *tests: str) -> str:
