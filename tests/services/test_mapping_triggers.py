@@ -282,15 +282,18 @@ def test_partitions_are_guarded_and_schemas_can_be_renamed(server):
     ("kind", "first", "second"),
     [
         (sa.Numeric(10, 2), Decimal("1.5"), Decimal("1.5")),
+        (sa.Numeric(), Decimal("1.5"), Decimal("1.50")),
         (sa.DateTime(timezone=True), *[datetime.fromisoformat("2030-01-01 12:00+02:00")] * 2),
     ],
-    ids=["decimal", "time"],
+    ids=["decimal", "scale", "time"],
 )
 def test_a_call_may_write_the_value_that_a_row_has(server, kind, first, second):
     put = values(server, kind)
     put("a", first)
     put("a", second)
-    assert sql(server, "SELECT v FROM t") == [(second,)]
+    [(stored,)] = sql(server, "SELECT v FROM t")
+    assert stored == second
+    assert isinstance(stored, datetime) or str(stored) == "1.50"
 
 
 def test_a_listener_can_choose_the_tenant_on_its_cursor(server):
@@ -314,6 +317,16 @@ def test_a_listener_can_choose_the_tenant_on_its_cursor(server):
         sql(server, "SELECT credit FROM guests UNION ALL SELECT credit FROM other.guests")
         == [(2,)] * 2
     )
+
+
+def test_a_listener_can_rewrite_each_statement(server):
+    theatre = Theatre(server)
+
+    def rewrite(_connection, _cursor, statement, values, *_):
+        return statement.replace("SELECT", "select"), values
+
+    sa.event.listen(theatre.engine, "before_cursor_execute", rewrite, retval=True)
+    assert [theatre.store.top_up("p", "ann", 1) for _ in range(2)] == [True, False]
 
 
 # --- the schema ---
@@ -445,15 +458,15 @@ def test_alembic_creates_them_after_each_revision(url, tmp_path):
     (tmp_path / "versions").mkdir()
     copying = 'with op.batch_alter_table("seats") as t: t.alter_column("label", type_=sa.String(9))'
     freeing = 'op.execute("UPDATE seats SET taken = false")'
-    for name, before, code in ("a", None, "pass"), ("b", "a", copying), ("c", "b", freeing):
+    for name, before, code in ("a", None, "pass"), ("b", "a", f"{copying}\n    {freeing}"):
         (tmp_path / f"versions/{name}.py").write_text(REVISION.format(name, before, code))
     config = Config(attributes={"given": (theatre.engine, theatre.tables, seats())})
     config.set_main_option("script_location", str(tmp_path))
     command.upgrade(config, "a")
     assert not theatre.store.book("u", "a", "bob")
     with pytest.raises(sa.exc.IntegrityError, match=r"seats\.taken"):
-        command.upgrade(config, "c")
-    assert not theatre.store.book("u", "a", "bob")
+        command.upgrade(config, "b")
+    assert sql(url, "SELECT taken FROM seats") == [(True,)]
 
 
 def test_a_variable_that_is_no_longer_mapped_loses_its_triggers(url):

@@ -164,6 +164,13 @@ def with_way_back(declaration: Declaration, before: Identity, after: Identity) -
     return msgspec.structs.replace(after, founding=founding)
 
 
+def is_superseded(declaration: Declaration, stored: Identity) -> bool:
+    """Whether a newer version than this module's has started, and has not been locked out."""
+    own = declaration.module.SPEC_SHA256
+    is_earlier = own in stored.versions and own != stored.versions[-1]
+    return is_earlier and _LOCKED_OUT not in stored.founding
+
+
 def check_still_admitted(declaration: Declaration, stored: Identity) -> None:
     """Raise `ServiceError` if another version has locked a running node out. It must not return."""
     own = declaration.module.SPEC_SHA256

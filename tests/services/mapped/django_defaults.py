@@ -196,6 +196,11 @@ def origins(shop, store):
     voucher.guest.append(3)
     voucher.save()
     assert vouchers.get().guest == [1, 3]
+    voucher = shop.Voucher(name="w", guest=[])
+    for change in voucher.guest.append, voucher.guest.remove:
+        change(1)
+        voucher.save()
+    assert vouchers.get(name="w").guest == []
     mapping(shop)
 
 

@@ -11,6 +11,7 @@ after each write shows that the one undoes the other.
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import replace
+from decimal import Decimal
 from functools import cached_property, lru_cache
 from typing import Any, Final
 
@@ -128,6 +129,8 @@ class Column:
 
     def shows(self, wire: Wire, value: Any) -> bool:
         """Whether the column would store a value in another form than that of an equal one."""
+        if Kind.DECIMAL in self.stored.kinds and self.stored.modifier < 0:  # it keeps the scale
+            return _scale(self.encode(value)) != _scale(wire)
         if not {Kind.DECIMAL, *TIMES}.isdisjoint((self.field.kind, *self.stored.kinds)):
             return False  # it chooses their spelling
         return [*self._dialect.rewritten(self.stored, [self.encode(value)])] != [wire]
@@ -201,6 +204,10 @@ class Column:
 
     def _refusal(self, reason: str) -> Violation:
         return Violation(f"a value for {self.stored.label} ({self.stored.type}) {reason}")
+
+
+def _scale(text: str) -> int:
+    return len(f"{Decimal(text):f}".partition(".")[2])
 
 
 def _check_utc(zone: str | None) -> None:

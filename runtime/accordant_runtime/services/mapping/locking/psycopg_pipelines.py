@@ -6,7 +6,8 @@ it does the application's own.
 
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
-from typing import Any, NamedTuple, Self
+from importlib import import_module
+from typing import Any, Final, NamedTuple, Self
 
 import psycopg
 
@@ -17,49 +18,56 @@ from accordant_runtime.services.mapping.locking.psycopg_batches import (
     with_placeholders,
 )
 
+_sql: Final[Any] = import_module("sqlalchemy")
+_OPTION: Final = "accordant_batch"
+
 
 class _Batch(NamedTuple):
-    """Some `commands` with their joined `text`, and the `cursors` that have executed them."""
+    """Some `commands` with their joined `text`, and the `cursors` that have executed them.
+
+    `carriers` has the cursor that SQLAlchemy has made for that text.
+    """
 
     commands: Sequence[Command]
     text: str
     cursors: list[Any]
+    carriers: list[Any]
 
 
 class _Pipeline(psycopg.Cursor[Any]):
-    """It executes the commands of a `batch` in place of its text, to which an event may add.
+    """It executes the commands of a `batch` in place of its text, unless an event has changed that.
 
-    An event may also execute statements of its own with it. psycopg would log an error that leaves
-    a pipeline's block, so that is raised afterwards.
+    Until it has the batch, events may execute statements of their own with it. psycopg would log an
+    error that leaves a pipeline's block, so that is raised afterwards.
     """
 
-    batch: _Batch
+    batch: _Batch | None = None
 
     def execute(self, query: Any, *arguments: Any, **options: Any) -> Self:
-        if self.batch.text not in str(query):
+        if (own := vars(self).pop("batch", None)) is None:
             return super().execute(query, *arguments, **options)
         connection, errors = self.connection, list[psycopg.Error]()
         with _collecting(errors), connection.pipeline(), _collecting(errors):
-            for pieces, values in self.batch.commands:
-                self.batch.cursors.append(connection.execute(with_placeholders(pieces), values))
+            for pieces, values in own.commands if own.text in query else ():
+                own.cursors.append(connection.execute(with_placeholders(pieces), values))
         if errors:
             raise errors[0]
         return self
 
 
 class _AsyncPipeline(psycopg.AsyncCursor[Any]):
-    batch: _Batch
+    batch: _Batch | None = None
 
     async def execute(self, query: Any, *arguments: Any, **options: Any) -> Self:
-        if self.batch.text not in str(query):
+        if (own := vars(self).pop("batch", None)) is None:
             return await super().execute(query, *arguments, **options)
         connection, errors = self.connection, list[psycopg.Error]()
         with _collecting(errors):
             async with connection.pipeline():
                 with _collecting(errors):
-                    for pieces, values in self.batch.commands:
+                    for pieces, values in own.commands if own.text in query else ():
                         cursor = await connection.execute(with_placeholders(pieces), values)
-                        self.batch.cursors.append(cursor)
+                        own.cursors.append(cursor)
         if errors:
             raise errors[0]
         return self
@@ -74,22 +82,31 @@ def _collecting(errors: list[psycopg.Error]) -> Iterator[None]:
 
 
 def execute(connection: Any, commands: Sequence[Command]) -> list[Rows]:
-    """Return the rows of some commands, on a connection of SQLAlchemy."""
+    """Return the rows of some commands, on a connection of SQLAlchemy; none if none has run."""
     driver = connection.connection.driver_connection
     usual = driver.cursor_factory
     kind: Any = _AsyncPipeline if connection.dialect.is_async else _Pipeline
     text, values = batch(commands)
-    own = _Batch(commands, text, [])
+    own = _Batch(commands, text, [], [])
 
     def pipeline(*arguments: object, **options: object) -> object:
         driver.cursor_factory = usual
-        made = kind(*arguments, **options)
-        made.batch = own
-        return made
+        own.carriers.append(kind(*arguments, **options))
+        return own.carriers[0]
 
+    options = {_OPTION: own, "stream_results": False, "yield_per": None, "no_parameters": False}
     driver.cursor_factory = pipeline
     try:
-        connection.exec_driver_sql(text, values, {"stream_results": False, "yield_per": None})
+        connection.exec_driver_sql(text, values, options)
     finally:
         driver.cursor_factory = usual
     return [rows for cursor in own.cursors for rows in results(cursor)]
+
+
+def _hand_over(_cursor: object, _statement: str, _values: object, context: Any) -> None:
+    """This event follows all those that may use the cursor."""
+    if own := context.execution_options.get(_OPTION):
+        own.carriers.pop().batch = own
+
+
+_sql.event.listen(_sql.Engine, "do_execute", _hand_over, insert=True)

@@ -159,8 +159,9 @@ class SQLAlchemyLender:
 
     def execute(self, commands: Sequence[Command]) -> Iterator[Rows]:
         """Run some commands in order, and yield the rows of each."""
-        if self._connection.dialect.driver == "psycopg" and len(commands) > 1:
-            yield from psycopg_pipelines.execute(self._connection, commands)
+        is_batch = self._connection.dialect.driver == "psycopg" and len(commands) > 1
+        if is_batch and (found := psycopg_pipelines.execute(self._connection, commands)):
+            yield from found
             return
         for pieces, values in commands:
             named = {f"value{at}": value for at, value in enumerate(values)}

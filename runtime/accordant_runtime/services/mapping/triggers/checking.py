@@ -69,7 +69,8 @@ class Guards:
         version that `is_old` keeps all that serve it, since a newer one may rely on them.
         """
         triggers = self._dialect.triggers
-        outdated = [one for one in self.own if _variables(one).isdisjoint(self._given)]
+        unmapped = [one for one in self.own if _variables(one).isdisjoint(self._given)]
+        outdated = [] if is_old else unmapped
         new = []
         for table in tables:
             wanted, found = self._wanted(table), self._on(table)
@@ -83,7 +84,7 @@ class Guards:
                 outdated += found
                 new += triggers.dropping(wanted.name)
                 new += triggers.creating(wanted, table.stored.location)
-        self.drop([] if is_old else outdated)
+        self.drop(outdated)
         self._change(new)
 
     def restore(self, policies: Iterable[Policy]) -> None:

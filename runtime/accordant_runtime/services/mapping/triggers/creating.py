@@ -6,7 +6,7 @@ from types import SimpleNamespace
 
 from accordant_runtime.services.connection import ServiceError
 from accordant_runtime.services.declaration import Declaration
-from accordant_runtime.services.identity import parse_identity
+from accordant_runtime.services.identity import is_superseded, parse_identity
 from accordant_runtime.services.mapping.declared import Tables
 from accordant_runtime.services.mapping.dialect import Dialect, TableName, quoted
 from accordant_runtime.services.mapping.fitting import Fitter
@@ -55,11 +55,8 @@ def _is_old(declaration: Declaration, dialect: Dialect) -> bool:
     """Whether a newer version of the spec may be running."""
     own = table_name(declaration)
     name = ".".join(map(quoted, filter(None, (dialect.own_schema(), own))))
-    for (text,) in dialect.run([(f"SELECT value FROM {name} WHERE id = 'identity'", ())])[0]:
-        identity = parse_identity(own, text)
-        *earlier, newest = identity.versions
-        return declaration.module.SPEC_SHA256 in earlier and newest in identity.admitted
-    return False
+    [rows] = dialect.run([(f"SELECT value FROM {name} WHERE id = 'identity'", ())])
+    return any(is_superseded(declaration, parse_identity(own, text)) for (text,) in rows)
 
 
 def drop(declaration: Declaration, tables: Tables, lender: Lender) -> None:

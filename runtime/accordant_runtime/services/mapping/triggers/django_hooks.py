@@ -122,7 +122,8 @@ def _loaded(instance: Any, created: bool, raw: bool, using: str, **_: object) ->
 
         def end_load(*arguments: object, **options: object) -> None:
             connection.check_constraints = check
-            restore()
+            if any(hook is restore for _, hook, _ in connection.run_on_commit):  # or it has failed
+                restore()
             check(*arguments, **options)
 
         connection.check_constraints = end_load

@@ -169,6 +169,12 @@ def _save(save: Any, instance: Any, **options: Any) -> None:
         save(instance, **options)
     finally:
         instance._state.accordant_is_whole = False
+    if loaded := _loaded(instance):  # an insert has stored a list or a dict as it is now
+        fields = (one for one in instance._meta.concrete_fields if one.attname in loaded)
+        changed = (
+            f for f in fields if not _is_unchanged(instance, f, vars(instance).get(f.attname))
+        )
+        _forget(instance, {field.attname for field in changed})
 
 
 @_around(_models.Model, "_do_update")

@@ -1,5 +1,7 @@
 """Makes the triggers part of a `MetaData`, and lifts them in tests."""
 
+import re
+from collections.abc import Sequence
 from contextlib import ExitStack, suppress
 from functools import cache, partial
 from importlib import import_module
@@ -8,13 +10,19 @@ from typing import Any, Final
 from accordant_runtime.services.connection import ServiceError
 from accordant_runtime.services.declaration import Declaration
 from accordant_runtime.services.mapping.declared import Tables, waived_services
+from accordant_runtime.services.mapping.dialect import folded
 from accordant_runtime.services.mapping.models import Misfit
 from accordant_runtime.services.mapping.sqlalchemy_tables import table_of
 from accordant_runtime.services.mapping.triggers import waivers
+from accordant_runtime.services.mapping.triggers.sqlite import SQLiteTriggers
+from accordant_runtime.services.sql.transaction import Statement
 lazy from accordant_runtime.services.mapping.locking.sqlalchemy_lender import SQLAlchemyLender
 lazy from accordant_runtime.services.mapping.triggers import creating
 
 _sql: Final[Any] = import_module("sqlalchemy")
+_DROPPED: Final = "accordant.dropped"
+"""The key in a connection's `info` of the policies that dropped tables have had."""
+_COPYING: Final = re.compile(r'\s*(DROP TABLE|ALTER TABLE .* RENAME TO) (?:main\.)?"?(.*?)"?\s*')
 
 
 def add(declaration: Declaration, tables: Tables, own: Any) -> None:
@@ -58,6 +66,30 @@ def run(step: creating.Step, declaration: Declaration, tables: Tables, source: A
         return step(declaration, tables, SQLAlchemyLender(source, tables))
 
 
+def _around_copy(
+    connection: Any, _cursor: object, statement: str, *_: object, is_after: bool
+) -> None:
+    """To change a table in SQLite, Alembic drops it with its triggers, and renames a copy.
+
+    The same revision may go on to write its rows.
+    """
+    found = connection.dialect.name == "sqlite" and _COPYING.fullmatch(statement)
+    if not found or is_after == (found[1] == "DROP TABLE"):
+        return
+
+    def run_all(statements: Sequence[Statement]) -> list[Any]:
+        done = (connection.exec_driver_sql(text, tuple(values)) for text, values in statements)
+        return [[*map(tuple, one)] if one.returns_rows else [] for one in done]
+
+    triggers, name = SQLiteTriggers(run_all), folded(found[2])
+    dropped = connection.info.setdefault(_DROPPED, {})
+    if is_after:
+        for policy in dropped.pop(name, ()):
+            run_all(triggers.restoring(policy))
+    else:
+        dropped[name] = [one.policy for one in triggers.found() if folded(one.policy.table) == name]
+
+
 @cache
 def waive() -> None:
     """Lift the waived triggers for the statements of this process."""
@@ -79,3 +111,7 @@ def _may_be(engine: Any, database: Any) -> bool:
     """Whether an engine may lead to the database of a `Tables`."""
     url = getattr(database, "url", database)
     return url is None or _sql.make_url(url).database == engine.url.database
+
+
+_sql.event.listen(_sql.Engine, "before_cursor_execute", partial(_around_copy, is_after=False))
+_sql.event.listen(_sql.Engine, "after_cursor_execute", partial(_around_copy, is_after=True))
