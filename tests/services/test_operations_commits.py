@@ -107,7 +107,7 @@ def test_a_session_with_autocommit_reports_a_lost_reply(postgresql):
 def test_a_connection_that_breaks_before_the_commit_has_changed_nothing(postgresql):
     with behind_proxy(postgresql) as (proxy, url):
         engine = sa.create_engine(url)
-        proxy.rules.append(Rule("drop", rb"RETURNING CASE", times=1))
+        proxy.rules.append(Rule("drop", rb"what is not as written", times=1))
         with pytest.raises(sa.exc.OperationalError):
             store_on(engine).pay("ann", 1)
         engine.dispose()
