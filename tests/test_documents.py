@@ -112,6 +112,9 @@ CLAIMS = {
     "tests/services/test_mapping_functions.py": {
         "docs/reference/runtime/mapped-tables.md": "python=1"
     },
+    "tests/services/test_mapping_triggers.py": {
+        "docs/reference/runtime/mapped-tables.md": "python=1"
+    },
     "tests/services/test_operations.py": {"docs/reference/runtime/operations.md": "python=1"},
     "tests/services/test_restore_page.py": {"docs/operators/restore.md#postgresql": "sh=3"},
     "tests/services/test_raft.py": {

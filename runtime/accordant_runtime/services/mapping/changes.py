@@ -205,7 +205,7 @@ def _step(differences: Sequence[_Difference]) -> Step:
 
 
 def _announced(differences: Iterable[_Difference]) -> dict[Policy, int]:
-    """Return how many of some changes the triggers of each table count (triggers/policy.py)."""
+    """Return how many of some changes the triggers of each table count (triggers/conditions.py)."""
     counts: dict[Policy, int] = defaultdict(int)
     for table, _, before, after in differences:
         if table.policy is not None:
@@ -218,7 +218,7 @@ def _is_guarded(table: MappedTable, policy: Policy, row: Row | None) -> bool:
     variables = {variable.name: variable for variable in table.variables}
     return any(
         rule.initial is None or not _is_initial(variables[rule.variable], row, None)
-        for rule in policy.against(Use.INSERT)
+        for rule in policy.against("insert")
         if rule.initial is None or rule.variable in variables
     )
 
@@ -363,7 +363,7 @@ def new_batch(table: MappedTable, use: Use, others: tuple[Slot, ...]) -> Batch:
 def _expected(table: MappedTable, *, are_gone: bool) -> Expected:
     """Our triggers refuse a change that follows the write, unless that may insert the row again."""
     policy = table.policy
-    is_kept = policy is not None and not (are_gone and not policy.against(Use.INSERT))
+    is_kept = policy is not None and not (are_gone and not policy.against("insert"))
     is_kept |= not table.stored.has_rules
     values = [] if are_gone else table.values
     query = table.compiler.for_row(Use.CHECK, table.key_slots, slots(values))

@@ -1,6 +1,7 @@
 """What the user writes to put a service into the application's database."""
 
 from collections.abc import Callable
+from importlib import import_module
 from typing import Any, Final, Literal, Self, get_args
 from weakref import WeakSet
 
@@ -10,12 +11,7 @@ lazy from accordant_runtime.load import ModuleLike, load
 lazy from accordant_runtime.services.declaration import Declaration
 lazy from accordant_runtime.services.mapping.own_models import declare
 lazy from accordant_runtime.services.mapping.rows import Rows, is_of_django
-lazy from accordant_runtime.services.mapping.triggers import (
-    creating,
-    django_hooks,
-    django_saves,
-    sqlalchemy_hooks,
-)
+lazy from accordant_runtime.services.mapping.triggers import django_saves
 lazy from accordant_runtime.services.snapshots import Reading
 lazy from accordant_runtime.services.sql.tables import table_name
 
@@ -53,8 +49,9 @@ class Tables:
         require_supported("django" if isinstance(owner, str) else "sqlalchemy", ServiceError)
         models = declare(declaration, self.variables, owner)
         self._migrated.update(models)
-        hooks = django_hooks if isinstance(owner, str) else sqlalchemy_hooks
-        hooks.add(declaration, self, models[table_name(declaration)])
+        _hooks(is_django=isinstance(owner, str)).add(
+            declaration, self, models[table_name(declaration)]
+        )
         guard_writes(declaration, self)
         note_triggers(declaration, self)
 
@@ -65,11 +62,11 @@ class Tables:
         SQLAlchemy, or an alias of Django, and by default this object's. A variable that does not
         fit the database yet is left out. Raises `ServiceError`.
         """
-        self._hooks.run(creating.create, _declaration(module, service), self, database)
+        self._hooks.create(_declaration(module, service), self, database)
 
     def drop_triggers(self, module: ModuleLike, service: str, database: object = None) -> None:
         """Drop what `create_triggers` has created, when you stop using the service."""
-        self._hooks.run(creating.drop, _declaration(module, service), self, database)
+        self._hooks.drop(_declaration(module, service), self, database)
 
     def waive(self, *rules: Rule) -> Self:
         """Turn some safeguards off in this process, as for tests, and return this object.
@@ -94,14 +91,18 @@ class Tables:
 
     @property
     def _hooks(self) -> Any:
-        is_django = any(is_of_django(rows.model) for rows in self.variables.values())
-        return django_hooks if is_django else sqlalchemy_hooks
+        return _hooks(is_django=any(is_of_django(rows.model) for rows in self.variables.values()))
 
     def __repr__(self) -> str:
         return f"Tables({', '.join(self.variables)})"  # the database's URL may have a password
 
 
 _unguarded: Final = WeakSet[Tables]()
+
+
+def _hooks(*, is_django: bool) -> Any:
+    """Return the module that ties the triggers to a library, which it imports."""
+    return import_module(f"{__package__}.triggers.{'django' if is_django else 'sqlalchemy'}_hooks")
 
 
 def _declaration(module: ModuleLike, service: str) -> Declaration:

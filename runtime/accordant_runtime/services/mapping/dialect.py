@@ -3,14 +3,12 @@
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass
 from enum import Enum
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol
+from typing import Any, Final, NamedTuple, Protocol
 
 from accordant_runtime.services.mapping.models import Convert, Field, Kind, Model
 from accordant_runtime.services.mapping.statements import Constant, Expression, Term
+from accordant_runtime.services.mapping.triggers.policy import Policy
 from accordant_runtime.services.sql.transaction import Failure, Result, Statement
-
-if TYPE_CHECKING:
-    from accordant_runtime.services.mapping.triggers.policy import Policy, Triggers
 
 type Wire = Any
 """A value as a statement takes and returns it: text in PostgreSQL. NULL is None."""
@@ -187,6 +185,41 @@ class Step(NamedTuple):
     batches: Sequence[Batch]
     expected: Sequence[Expected]
     announced: Mapping[Policy, int]
+
+
+class Found(NamedTuple):
+    """A `policy` in the triggers of a table, which is among its `partitions`.
+
+    Its service has its own table in a `schema`. It `is_intact` if all of its triggers are there,
+    unchanged and enabled.
+    """
+
+    policy: Policy
+    partitions: set[TableName]
+    schema: str | None
+    is_intact: bool
+
+
+class Triggers(Protocol):
+    """The triggers in one kind of database."""
+
+    def found(self) -> list[Found]:
+        """Return the policies of all services."""
+
+    def completed(self, policy: Policy, table: StoredTable) -> Policy:
+        """Return a policy with what this kind of database adds to it."""
+
+    def creating(self, policy: Policy, table: TableName) -> list[Statement]:
+        """Return what creates the triggers of a policy, once those of its name are dropped."""
+
+    def dropping(self, name: str) -> list[Statement]:
+        """Return what drops the triggers of a name, if there are any."""
+
+    def restoring(self, policy: Policy) -> list[Statement]:
+        """Return what creates triggers again that a migration has dropped, if they still fit."""
+
+    def announcing(self, counts: Mapping[Policy, int]) -> list[Statement]:
+        """Return what lets the service make so many changes; see `Conditions.counts`."""
 
 
 class Dialect(Protocol):

@@ -37,6 +37,7 @@ from accordant_runtime.services.mapping.dialect import (
     StoredColumn,
     StoredTable,
     TableName,
+    Triggers,
     Use,
     Wire,
     not_as_written,
@@ -45,7 +46,7 @@ from accordant_runtime.services.mapping.dialect import (
 from accordant_runtime.services.mapping.models import TIMES, Convert, Field, Kind, Misfit, Model
 from accordant_runtime.services.mapping.sessions import Sessions
 from accordant_runtime.services.mapping.statements import Expression, Infix, Term, call
-from accordant_runtime.services.mapping.triggers.policy import PREFIX, Triggers
+from accordant_runtime.services.mapping.triggers.policy import PREFIX
 from accordant_runtime.services.mapping.triggers.postgresql import PostgreSQLTriggers, ending
 from accordant_runtime.services.sql.transaction import Result, Statement
 

@@ -28,6 +28,7 @@ from accordant_runtime.services.mapping.dialect import (
     StoredColumn,
     StoredTable,
     TableName,
+    Triggers,
     Use,
     Wire,
     Written,
@@ -38,7 +39,7 @@ from accordant_runtime.services.mapping.dialect import (
 )
 from accordant_runtime.services.mapping.models import TIMES, Convert, Field, Kind, Misfit, Model
 from accordant_runtime.services.mapping.statements import Expression, Infix, Term, call
-from accordant_runtime.services.mapping.triggers.policy import PREFIX, Triggers
+from accordant_runtime.services.mapping.triggers.policy import PREFIX
 from accordant_runtime.services.mapping.triggers.sqlite import SQLiteTriggers, ending
 from accordant_runtime.services.sql.transaction import Failure, Result, Statement, Violation
 

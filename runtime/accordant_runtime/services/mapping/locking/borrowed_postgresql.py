@@ -123,8 +123,8 @@ class BorrowedPostgreSQL(Borrowed):
 
     def hiding(self, tables: Sequence[str]) -> Statement:
         """Return a query for the first of some tables whose rows a policy may hide."""
-        cases = (f"WHEN row_security_active({name}) THEN {name}" for name in map(literal, tables))
-        return f"SELECT CASE {' '.join(cases)} END", ()
+        case = "WHEN row_security_active({0}) THEN to_regclass({0})::text "
+        return f"SELECT CASE {''.join(case.format(literal(one)) for one in tables)}END", ()
 
     def follow(self, lender: Lender) -> None:
         """Also convert values as the new connection does."""

@@ -36,6 +36,7 @@ from accordant_runtime.services.mapping.locking.borrowed import (
 )
 from accordant_runtime.services.mapping.locking.borrowed_sqlite import BorrowedSQLite
 from accordant_runtime.services.mapping.locking.deletions import Followed, check_references
+from accordant_runtime.services.mapping.locking.locks import with_same_locks
 from accordant_runtime.services.mapping.locking.plan import MOST_RESTARTS, Busy, Plan
 from accordant_runtime.services.mapping.locking.service import LockingTransactions
 from accordant_runtime.services.mapping.locking.transaction import LockingTransaction
@@ -53,6 +54,7 @@ from accordant_runtime.services.sql.transaction import (
     Transaction,
     Violation,
 )
+from accordant_runtime.services.stored_identity import Identity
 lazy from accordant_runtime.services.mapping.locking.borrowed_postgresql import BorrowedPostgreSQL
 
 _ATTEMPTS: Final = 4
@@ -351,6 +353,13 @@ class _Worker(LockingTransactions):
         self._hiding = self.borrowed.hiding(self._all_tables())
         if is_first:
             self.log_notices()
+
+    def _with_mapping(self, before: Identity | None, after: Identity) -> Identity:
+        """A running process keeps the stored locks, or two builds would take turns at that."""
+        after = super()._with_mapping(before, after)
+        if before and before.instance in self._instances and before.versions == after.versions:
+            return with_same_locks(after, before)
+        return after
 
     def _commit(self, body: Any) -> Any:
         """Only the caller commits."""

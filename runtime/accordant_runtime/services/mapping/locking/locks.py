@@ -121,6 +121,12 @@ def with_locked_values(
     return msgspec.structs.replace(identity, founding=founding)
 
 
+def with_same_locks(identity: Identity, stored: Identity) -> Identity:
+    """Return an identity with the list of another."""
+    kept = {key: text for key, text in stored.founding.items() if key == _LOCKED_VALUES}
+    return msgspec.structs.replace(identity, founding=identity.founding | kept)
+
+
 def _text(values: Keys) -> str:
     """A column holds no collection, so the text does not depend on the order of one."""
     return repr([one.name if isinstance(one, Enum) else normal(canonical(one)) for one in values])

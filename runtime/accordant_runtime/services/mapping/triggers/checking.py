@@ -4,7 +4,7 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from contextlib import suppress
 
 from accordant_runtime.services.declaration import Declaration
-from accordant_runtime.services.mapping.dialect import Dialect, TableName
+from accordant_runtime.services.mapping.dialect import Dialect, Found, TableName
 from accordant_runtime.services.mapping.layout import (
     MappedTable,
     Unstated,
@@ -18,7 +18,6 @@ from accordant_runtime.services.mapping.triggers.policy import (
     NULL,
     NULL_OR_JSON_NULL,
     PREFIX,
-    Found,
     Policy,
     Rule,
 )

@@ -29,7 +29,17 @@ def add(declaration: Declaration, tables: Tables, metadata: Any) -> None:
     _signals.post_save.connect(_loaded, metadata)
 
 
-def run(step: creating.Step, declaration: Declaration, tables: Tables, alias: object) -> object:
+def create(declaration: Declaration, tables: Tables, alias: object) -> None:
+    """Create or update a service's triggers. Raises `ServiceError`."""
+    _run(creating.create, declaration, tables, alias)
+
+
+def drop(declaration: Declaration, tables: Tables, alias: object) -> None:
+    """Drop a service's triggers. Raises `ServiceError`."""
+    _run(creating.drop, declaration, tables, alias)
+
+
+def _run(step: creating.Step, declaration: Declaration, tables: Tables, alias: object) -> object:
     """Take a step in the database of an alias, or else in that of the mapping."""
     lender = DjangoLender(Tables(alias or tables.database, **tables.variables))
     return step(declaration, tables, lender)
@@ -37,7 +47,7 @@ def run(step: creating.Step, declaration: Declaration, tables: Tables, alias: ob
 
 def _run_all(step: creating.Step, alias: str) -> list[object]:
     is_supported = _db.connections[alias].vendor in ("sqlite", "postgresql")
-    return [run(step, *service, alias) for service in _services.values() if is_supported]
+    return [_run(step, *service, alias) for service in _services.values() if is_supported]
 
 
 def _is_first(app_config: Any) -> bool:

@@ -15,15 +15,15 @@ from typing import Final
 import msgspec
 
 from accordant_runtime.services.engines.postgresql_session import literal
-from accordant_runtime.services.mapping.dialect import Dialect, StoredTable, TableName, Use, quoted
-from accordant_runtime.services.mapping.triggers.policy import (
-    PREFIX,
-    WRITES,
-    Conditions,
+from accordant_runtime.services.mapping.dialect import (
+    Dialect,
     Found,
-    Policy,
-    parsed,
+    StoredTable,
+    TableName,
+    quoted,
 )
+from accordant_runtime.services.mapping.triggers.conditions import WRITES, Conditions
+from accordant_runtime.services.mapping.triggers.policy import PREFIX, Policy, parsed
 from accordant_runtime.services.mapping.triggers.waivers import SETTING
 from accordant_runtime.services.sql.transaction import Statement
 
@@ -176,7 +176,7 @@ def _body(policy: Policy) -> str:
         cases = [f"WHEN {test} THEN {literal(why)}" for test, why in conditions.refusals(use)]
         if cases:
             refusing.append(f"{branch} problem := CASE {' '.join(cases)} END;")
-    for rule in policy.against(Use.DELETE)[:1]:
+    for rule in policy.against("delete")[:1]:
         why = literal(conditions.no_deletion(rule))
         refusing.append(f"ELSIF TG_OP = 'TRUNCATE' THEN problem := {why};")
     return _BODY.format(

@@ -35,7 +35,7 @@ def add(declaration: Declaration, tables: Tables, own: Any) -> None:
     def created(_metadata: object, connection: Any, **_: object) -> None:
         is_real = isinstance(connection, _sql.Connection)  # a mock only prints the statements
         if is_real and connection.dialect.name in ("sqlite", "postgresql"):
-            run(creating.create, declaration, tables, connection)
+            _run(creating.create, declaration, tables, connection)
 
     schemas = {own.metadata}
     with suppress(Misfit):  # the start reports it
@@ -47,7 +47,17 @@ def add(declaration: Declaration, tables: Tables, own: Any) -> None:
         _sql.event.listen(metadata, "after_create", created)
 
 
-def run(step: creating.Step, declaration: Declaration, tables: Tables, source: Any) -> object:
+def create(declaration: Declaration, tables: Tables, source: object) -> None:
+    """Create or update a service's triggers. Raises `ServiceError`."""
+    _run(creating.create, declaration, tables, source)
+
+
+def drop(declaration: Declaration, tables: Tables, source: object) -> None:
+    """Drop a service's triggers. Raises `ServiceError`."""
+    _run(creating.drop, declaration, tables, source)
+
+
+def _run(step: creating.Step, declaration: Declaration, tables: Tables, source: Any) -> object:
     """Take a step in a connection's transaction, or else in a new one. Raises `ServiceError`."""
     source = tables.database if source is None else source
     with ExitStack() as stack:

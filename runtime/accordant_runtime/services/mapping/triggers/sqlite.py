@@ -17,6 +17,7 @@ from typing import Final
 import msgspec
 
 from accordant_runtime.services.mapping.dialect import (
+    Found,
     Run,
     StoredTable,
     TableName,
@@ -24,15 +25,8 @@ from accordant_runtime.services.mapping.dialect import (
     folded,
     quoted,
 )
-from accordant_runtime.services.mapping.triggers.policy import (
-    PREFIX,
-    WRITES,
-    Conditions,
-    Found,
-    Policy,
-    any_of,
-    parsed,
-)
+from accordant_runtime.services.mapping.triggers.conditions import WRITES, Conditions, any_of
+from accordant_runtime.services.mapping.triggers.policy import PREFIX, Policy, parsed
 from accordant_runtime.services.mapping.triggers.waivers import ROW
 from accordant_runtime.services.sql.transaction import Statement
 
@@ -129,12 +123,12 @@ def _triggers(policy: Policy) -> Iterator[str]:
             is_no_call = f"NOT EXISTS (SELECT 1 FROM {own} WHERE {counter})"
             steps.append(f"SELECT CASE {' '.join(cases)} END WHERE {is_no_call}")
         yield _trigger(policy, use.value, f"AFTER {use.name}", steps, conditions.counts(use))
-    if policy.against(Use.DELETE) and policy.unique:
+    if policy.against("delete") and policy.unique:
         yield from _against_replacing(policy, conditions)
 
 
 def _against_replacing(policy: Policy, conditions: Conditions) -> Iterator[str]:
-    own, table, rules = quoted(policy.own), quoted(policy.table), policy.against(Use.DELETE)
+    own, table, rules = quoted(policy.own), quoted(policy.table), policy.against("delete")
     columns = ", ".join(sorted({quoted(column) for parts in policy.unique for column, _ in parts}))
     clashes = [" AND ".join(starmap(_clash, parts)) for parts in policy.unique]
     in_the_way = (
