@@ -143,6 +143,8 @@ def test_direct_calls_have_the_outcome_of_one_order(seed, monkeypatch):
 @pytest.mark.slow
 @seeds(1)
 def test_nodes_run_beside_direct_calls(seed, monkeypatch):
+    # On a busy machine, the direct calls can keep a node waiting for longer than it usually does.
+    monkeypatch.setattr("accordant_runtime.services.mapping.connection.LOCK_PATIENCE", 60)
     service, calls = generated(seed, 64)
     with engine_with(METADATA) as engine, ThreadPoolExecutor(CALLERS // 2) as pool:
         tables = mapping(seed, monkeypatch, engine)

@@ -24,9 +24,7 @@ from oauth2_provider.models import AccessToken, Application, RefreshToken  # noq
 ROUNDS = 40
 
 BOOKS = unchecked(
-    kinds=Rows(
-        Account, value="type", accept=["save", "delete", "update_full_account_codes_trigger"]
-    ),
+    kinds=Rows(Account, value="type", accept=["save", "delete"], others_may=["insert"]),
     transactions=Rows(Transaction),
     legs=Rows(
         Leg,

@@ -158,7 +158,10 @@ def apply_usage(
                 "entry; take its initial value out of the spec"
             )
         if name in usage.adds and table.no_insert and "insert" not in given[name].others_may:
-            raise Misfit(f"`{usage.adds[name]}` adds to `{name}`, but {table.no_insert}")
+            raise Misfit(
+                f"`{usage.adds[name]}` adds to `{name}`, but {table.no_insert}. If it only "
+                'declares what other code does, give its `Rows` others_may=["insert"]'
+            )
         if name in usage.removes and table.no_delete:
             raise Misfit(f"`{usage.removes[name]}` removes from `{name}`, but {table.no_delete}")
 
