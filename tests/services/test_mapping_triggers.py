@@ -180,9 +180,14 @@ def test_no_code_in_the_database_gets_past_them(server, definition):
     theatre = booked(server)
     sql(server, "INSERT INTO seats VALUES ('b', '', false)", definition)
     refused(server, "UPDATE seats SET label = 'x'; UPDATE guests SET name = name", "guests.credit")
-    with pytest.raises(CallRefused, match=r"guests\.credit"), theatre.engine.begin() as connection:  # noqa: PT012
-        theatre.on(connection).top_up("q", "ann", 1)
-        theatre.on(connection).book("u", "b", "ann")
+
+    def write_both_tables():
+        with theatre.engine.begin() as connection:
+            theatre.on(connection).top_up("q", "ann", 1)
+            theatre.on(connection).book("u", "b", "ann")
+
+    with pytest.raises(CallRefused, match=r"guests\.credit"):
+        write_both_tables()
     assert sql(server, STATE) == [(1, 5)]
 
 

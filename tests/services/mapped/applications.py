@@ -9,11 +9,11 @@ from pathlib import Path
 from uuid import uuid4
 
 import django
-from accordant_runtime import Converted, Rows, operations
+from accordant_runtime import Converted, Rows, Tables, operations
 from django.core.management import call_command
 from django.db import OperationalError, connection, transaction
 
-from tests.services.mapped.support import service_in, unchecked
+from tests.services.mapped.support import service_in
 
 django.setup()
 
@@ -23,7 +23,13 @@ from oauth2_provider.models import AccessToken, Application, RefreshToken  # noq
 
 ROUNDS = 40
 
-BOOKS = unchecked(
+
+def guarded(**variables):
+    """The first start creates the triggers."""
+    return Tables(**variables).waive("audit", "models")
+
+
+BOOKS = guarded(
     kinds=Rows(Account, value="type", accept=["save", "delete"], others_may=["insert"]),
     transactions=Rows(Transaction),
     legs=Rows(
@@ -34,16 +40,19 @@ BOOKS = unchecked(
 )
 SECRET = {"secret_token": "token", "secret_checksum": "token_checksum"}
 FILLED = ["token_checksum.pre_save", "resource.pre_save"]
-TOKENS = unchecked(
+ROTATING = ["insert", "update", "delete"]  # as the package's own endpoint does
+TOKENS = guarded(
     accesses=Rows(
         AccessToken,
         accept=FILLED,
+        others_may=ROTATING,
         value=SECRET
         | {"source": "source_refresh_token", "expires": Converted("expires", truncate=True)},
     ),
     refreshes=Rows(
         RefreshToken,
         accept=FILLED,
+        others_may=ROTATING,
         value=SECRET
         | {
             "family": "token_family",

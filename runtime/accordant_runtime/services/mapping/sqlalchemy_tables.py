@@ -13,7 +13,7 @@ from importlib import import_module
 from typing import Any, Final
 
 # It must listen before the application sets the savepoint around its first call.
-from accordant_runtime.services.mapping import sqlalchemy_savepoints  # noqa: F401
+from accordant_runtime.services.mapping import sqlalchemy_savepoints  # noqa: F401  it listens
 from accordant_runtime.services.mapping.library import Session
 from accordant_runtime.services.mapping.models import (
     SESSION_ZONE,

@@ -89,7 +89,7 @@ def _restore(
     creating.create(declaration, tables, lender, earlier[table_name(declaration)])
 
 
-class _Step(_migrations.operations.base.Operation):  # type: ignore[misc]
+class _Step(_migrations.operations.base.Operation):  # type: ignore[misc]  # Django has no types
     """It takes the same step in both directions."""
 
     def __init__(self, step: creating.Step) -> None:
