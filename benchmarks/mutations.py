@@ -40,7 +40,7 @@ from accordant.diagnostics.render import render
 from accordant.finite.domains.integers import has_integers
 from accordant.lower.protocol import lower
 from accordant.model.system import Model
-from accordant.modelcheck.portfolio import Search
+from accordant.modelcheck.bug_search import Search
 from accordant.pipeline.proof.claims import VerifyOptions, decide_claims
 from accordant.prove.encoding.relational import relationalise
 from accordant.prove.obligations import obligations

@@ -339,13 +339,14 @@ def unless[Result](event: threading.Event, work: Callable[[], Result]) -> Result
                 signal.pthread_kill(threading.main_thread().ident or 0, signal.SIGVTALRM)
 
     watcher = threading.Thread(target=watch, name="cancellation", daemon=True)
+    outer = _cancel.get()
     watcher.start()
     try:
         try:
             _cancel.set(event)
             return work()
         finally:
-            _cancel.set(None)
+            _cancel.set(outer)
     except _Cancelled:
         return None
     finally:

@@ -109,6 +109,8 @@ class Cause(StrEnum):
     POSTPONED = "postponed"
     """The obligation has had only the solver's first attempts."""
     NOT_TRIED = "not_tried"
+    NOT_CHECKED = "not_checked"
+    """The violation of another claim has ended the run."""
     UNSPECIFIED = "unspecified"
     """The default for callers that give no cause. Accordant itself always gives one."""
 
@@ -133,6 +135,9 @@ class Unknown(Struct, frozen=True):
         """Whether the check lacked time, work, states or memory, which says nothing of the spec."""
         limits = Cause.TIME, Cause.MEMORY, Cause.STATES, Cause.STOPPED_EARLY
         return self.out_of_time or self.cause in limits
+
+
+NOT_CHECKED = Unknown("not checked", cause=Cause.NOT_CHECKED)
 
 
 def has_cause(verdict: object, *causes: Cause) -> bool:
@@ -336,16 +341,10 @@ def joined(bounds: Sequence[DeepBound]) -> DeepBound | None:
 class NotReached(Struct, frozen=True):
     """The bounded search found no violation; `bound` says in words how far it looked.
 
-    `complete`: the instances whose states were all checked, and which are large enough to violate
-    the claim. `partial`: those of which only some states were. Both are in the order of the search.
-    `shallow`: whether no instance in which nodes can conflict was searched to its end. `deep`: the
-    novelty search, if it has run.
+    `deep`: the novelty search, if it has run.
     """
 
     bound: str
-    complete: tuple[Explored, ...] = ()
-    partial: tuple[Skipped, ...] = ()
-    shallow: bool = False
     deep: DeepBound | None = None
 
 
@@ -394,7 +393,7 @@ class PropertyResult(Struct, frozen=True):
     facts, properties and assertions that its own proofs use, in the order of the spec. `others`:
     executions that break it in other ways, if they were asked for. A `safety` property that
     `is_vacuous` is true in every state. For each premise of one that provably never holds, `unmet`
-    has the names that it reads.
+    has the names that it reads. The `cause` says if it is unknown since it was not checked.
     """
 
     property: Property
@@ -407,6 +406,7 @@ class PropertyResult(Struct, frozen=True):
     others: tuple[Reachable, ...] = ()
     is_vacuous: bool = False
     unmet: tuple[str, ...] = ()
+    cause: Cause | None = None
 
 
 class Explored(Struct, frozen=True):
@@ -701,8 +701,6 @@ class Inferred(Struct, frozen=True):
     """A declaration that holds in all sampled states, and excludes the first failing step."""
     inductive: str = ""
     """The declarations that inference has proved although it gave up."""
-    is_postponed: bool = False
-    """Whether it was left out, since a claim is refuted."""
 
     @property
     def is_late(self) -> bool:
@@ -740,8 +738,8 @@ class Report(Struct, frozen=True):
 
     `given`: the names of the properties that proofs depend on and that were not looked at, since
     only actions were selected. `abstracted`: all `obligations` were proved with opaque payloads.
-    `not_tried`: the work that a quick run has left out, in words. `deep`: the novelty search of
-    this process, which a time limit may have kept out of the verdicts. `keeps_proofs`: whether the
+    `not_tried`: the work that a quick run has left out, in words. `deep`: the novelty search,
+    which a time limit may have kept out of the verdicts. `keeps_proofs`: whether the
     next run finds the proofs of this one in the cache.
     """
 

@@ -23,6 +23,9 @@ from accordant_common import PACKAGES
 
 _DIE_WITH_PARENT: Final = 1  # PR_SET_PDEATHSIG
 
+_CLEANING_UP: Final = 0.2
+"""The seconds in which a process can end its own children, and delete its files."""
+
 _START: Final = """\
 import sys
 sys.path[:0] = [path for path in {own!r} if path not in sys.path]
@@ -160,6 +163,9 @@ class Aside:
         error: BaseException | None,
         at: TracebackType | None,
     ) -> None:
+        self._process.terminate()
+        with suppress(subprocess.TimeoutExpired):
+            self._process.wait(_CLEANING_UP)
         self._process.kill()
         self._process.wait()
         self._reader.join()

@@ -6,6 +6,7 @@ import shlex
 import pytest
 from accordant.deadline import budget
 from accordant.describe.proofs.failure import failure_of
+from accordant.modelcheck.bug_search import Search
 from accordant.modelcheck.explicit.exhaustive import ExploreOptions, Schedule, Seen, Visited
 from accordant.modelcheck.explicit.growth import Growth
 from accordant.modelcheck.instances.enumeration import growing_scopes
@@ -14,7 +15,6 @@ from accordant.modelcheck.instances.scope import Scope
 from accordant.modelcheck.linearizability.long_histories import LongHistories
 from accordant.modelcheck.liveness import probe
 from accordant.modelcheck.novelty.stalls import Candidate
-from accordant.modelcheck.portfolio import Search
 from accordant.native.build import NoCompiler, compiler
 from accordant.pipeline.proof.claims import VerifyOptions
 from accordant.pipeline.proof.exercised import exercised

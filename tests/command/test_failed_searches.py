@@ -55,7 +55,7 @@ def notes(result):
     ("text", "status"), [(RIGHT, "proved"), (WRONG, "refuted")], ids=["right", "wrong"]
 )
 def test_the_other_searches_and_the_proof_go_on(tmp_path, monkeypatch, text, status):
-    monkeypatch.setattr(NoveltySearch, "violations", failing(TypeError("no such term")))
+    monkeypatch.setattr(NoveltySearch, "find", failing(TypeError("no such term")))
     result = verified(tmp_path, text)
     assert result.data["status"] == status
     note, *_ = notes(result)
@@ -85,6 +85,6 @@ def test_a_claim_does_not_pass_without_its_search_from_deep_states(tmp_path, mon
 
 
 def test_a_disagreement_with_the_evaluator_ends_the_run(tmp_path, monkeypatch):
-    monkeypatch.setattr(NoveltySearch, "violations", failing(ReplayError("it does not replay")))
+    monkeypatch.setattr(NoveltySearch, "find", failing(ReplayError("it does not replay")))
     with pytest.raises((ReplayError, accordant.InternalError), match="it does not replay"):
         verified(tmp_path, RIGHT)

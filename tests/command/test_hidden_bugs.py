@@ -5,7 +5,7 @@ from pathlib import Path
 import accordant
 import pytest
 from accordant.modelcheck.novelty.search import NoveltySearch
-from accordant.pipeline.proof.stages import past_invariants, selection
+from accordant.pipeline.proof.stages import inference
 
 from tests.command.running import run
 
@@ -36,7 +36,7 @@ role Guest:
 safety never_oversold: size(Db.guests) <= 3
 invariant helper: size(Db.guests) <= 1
 """
-"""Its bug needs four nodes, which only the failing step suggests."""
+"""Its bug needs four nodes."""
 
 
 @pytest.fixture
@@ -58,10 +58,10 @@ def forbidden(*arguments: object, **keywords: object) -> None:
     ["", "scenario shown:\n    with n: Node\n    expect violation of good\n"],
     ids=["search", "led"],
 )
-def test_build_shows_a_counterexample_before_it_looks_for_lemmas(
+def test_build_shows_a_counterexample_before_it_infers_lemmas(
     monkeypatch: pytest.MonkeyPatch, scenario: str
 ) -> None:
-    monkeypatch.setattr(selection, "select", forbidden)
+    monkeypatch.setattr(inference, "find", forbidden)
     result = run("build", str(spec(WRONG + scenario)), "--jobs", "1", "--no-cache")
     assert result.code == 2
     assert "`Pings` is not proved, so it is not built: `good` is refuted" in result.err
@@ -83,7 +83,7 @@ def test_build_does_not_search_if_it_has_a_proof(
     path = spec(PINGS + "invariant loud: not sent Ping(false)\n" if proof == "written" else PINGS)
     if proof == "cached":
         accordant.build(path, jobs=1, cache="cache")
-    monkeypatch.setattr(NoveltySearch, "violations", forbidden)
+    monkeypatch.setattr(NoveltySearch, "find", forbidden)
     assert accordant.build(path, jobs=1, cache="cache").ok
 
 
@@ -92,16 +92,6 @@ def test_a_false_invariant_does_not_hide_a_false_claim() -> None:
     result = accordant.verify(spec(SEATS), jobs=1, cache=False, search=1)
     assert result.claim("helper").status == "refuted"
     assert result.claim("never_oversold").status == "refuted"
-
-
-def test_a_claim_that_needs_no_false_invariant_gets_no_search(
-    monkeypatch: pytest.MonkeyPatch,
-) -> None:
-    monkeypatch.setattr(past_invariants, "_answers", forbidden)
-    claims = "invariant loud: not sent Ping(false)\ninvariant silent: not sent Ping(_)\n"
-    result = accordant.verify(spec(PINGS + claims), jobs=1, cache=False, search=0.2)
-    assert result.claim("silent").status == "refuted"
-    assert result.claim("good").status != "refuted"
 
 
 COUNTS = """protocol Counts
@@ -116,7 +106,7 @@ role Node single never crashes:
     on request Reset: count := 0
 safety low: Node.count < 25
 """
-"""The first look does not find its bug."""
+"""The first steps do not find its bug."""
 
 STAYS = "safety stays: not Node.gone\n"
 GO = "scenario go:\n    with n: Node\n    n: request Go\n"
@@ -126,7 +116,6 @@ GO = "scenario go:\n    with n: Node\n    n: request Go\n"
 @pytest.mark.parametrize(
     "other",
     [
-        pytest.param(f"{STAYS}{GO}    expect violation of stays\n", id="claim"),
         pytest.param(f"{GO}    expect not n.gone\n", id="scenario"),
         pytest.param("eventually goes: true leads to Node.gone\n", id="liveness"),
         pytest.param(STAYS.replace("safety", "invariant"), id="invariant"),

@@ -1,10 +1,11 @@
 """Instances with more opaque values than usual, which quorums of values and capacities need."""
 
 from pathlib import Path
+from random import Random
 
 import accordant
 import pytest
-from accordant.modelcheck.instances.enumeration import capacity_scopes, novelty_scopes
+from accordant.modelcheck.instances.drawn import Draws
 
 from tests.command.running import run
 from tests.compiling import model_of
@@ -66,13 +67,9 @@ def test_explore_does_not_pass_where_no_quorum_can_be_formed() -> None:
     assert "--size Juror=100" in result.out
 
 
-def test_a_capacity_does_not_give_more_quorums_than_a_search_can_list() -> None:
-    def sizes(capacity: int) -> list[int]:
-        model = model_of(f"{JURY.format(5)}safety few: size(Court.ayes) <= {capacity}\n")
-        return [one.size("Juror") for one in capacity_scopes(model, next(novelty_scopes(model)))]
-
-    assert sizes(8) == [10]
-    assert sizes(9) == []
+def test_no_draw_has_more_quorums_than_a_search_can_list() -> None:
+    draws, rng = Draws(model_of(JURY.format(5)), (), {}), Random(0)
+    assert max(draws.draw(rng).scope.size("Juror") for _ in range(300)) == 10
 
 
 @pytest.mark.parametrize(("size", "states"), [(20, "1,048,576 states (21 up"), (40, "41 states w")])

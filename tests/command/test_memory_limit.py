@@ -11,7 +11,6 @@ import pytest
 import z3
 from accordant import deadline, memory
 from accordant.deadline import Deadline, OutOfMemory, limited
-from accordant.modelcheck import portfolio
 from accordant.modelcheck.explicit import exhaustive
 from accordant.modelcheck.novelty.search import NoveltySearch
 from accordant.pipeline import verify
@@ -77,7 +76,7 @@ def test_only_the_innermost_work_is_stopped(greedy):
 @pytest.mark.ci
 @pytest.mark.parametrize(("text", "status"), [(RIGHT, "proved"), (WRONG, "refuted")], ids="ab")
 def test_the_proof_and_the_other_searches_go_on(monkeypatch, greedy, text, status):
-    monkeypatch.setattr(NoveltySearch, "violations", greedy)
+    monkeypatch.setattr(NoveltySearch, "find", greedy)
     result = verified(text)
     assert result.status == status
     assert ["for lack of memory" in note for note in notes(result)] == [True]
@@ -85,7 +84,7 @@ def test_the_proof_and_the_other_searches_go_on(monkeypatch, greedy, text, statu
 
 @pytest.mark.ci
 def test_a_counterexample_survives_its_shortening(monkeypatch, greedy):
-    monkeypatch.setattr(portfolio.Search, "_searched_shorter", greedy)
+    monkeypatch.setattr(NoveltySearch, "shown", greedy)
     result = verified(LONG)
     assert (result.status, len(notes(result))) == ("refuted", 1)
 

@@ -82,7 +82,7 @@ def test_an_inference_that_is_cut_off_leaves_the_claim_unknown(tmp_path, monkeyp
     def cut_off(*_):
         raise OutOfTime
 
-    monkeypatch.setattr("accordant.pipeline.proof.stages.inference.find_beside", cut_off)
+    monkeypatch.setattr("accordant.pipeline.proof.stages.inference.find", cut_off)
     result = verify(tmp_path, LOCKSTEP, search=0.1)
     assert "does not preserve in_step" in result.text
     assert result.status == "unknown"

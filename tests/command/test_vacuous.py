@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 from accordant.deadline import OutOfTime
 from accordant.editor.verdicts import verdicts, whole
-from accordant.modelcheck.portfolio import Search
+from accordant.modelcheck.bug_search import Search
 
 from tests.command.running import run
 

@@ -6,9 +6,9 @@ from accordant.finite.evaluate import evaluate
 from accordant.model.system import Model
 from accordant.modelcheck.bmc.symbolic import SymbolicGrounder
 from accordant.modelcheck.bmc.symbolic_search import SymbolicSearch
+from accordant.modelcheck.bug_search import Search
 from accordant.modelcheck.explicit.breadth_first import EvaluatedVisit, NativeVisit
 from accordant.modelcheck.instances.scope import uniform_scopes
-from accordant.modelcheck.portfolio import Search
 from accordant.native.engine import Stop
 from accordant.prove.vacuity import findings
 

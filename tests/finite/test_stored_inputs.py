@@ -9,9 +9,9 @@ from accordant.finite.steps import stepping
 from accordant.finite.steps.stored_collections import stored_collections
 from accordant.finite.steps.stored_inputs import StoredInputs
 from accordant.finite.steps.successors import machine
+from accordant.modelcheck.bug_search import Search
 from accordant.modelcheck.instances.initial_states import starts
 from accordant.modelcheck.instances.scope import carriers
-from accordant.modelcheck.portfolio import Search
 from accordant.modelcheck.random_walks import Walker
 
 from tests.compiling import compile_spec, model_of

@@ -7,7 +7,7 @@ from accordant.cache import Cache
 from accordant.conformance import Monitor
 from accordant.model.sorts import SetSort
 from accordant.model.system import Model
-from accordant.modelcheck.portfolio import Search, SearchOptions
+from accordant.modelcheck.bug_search import Search, SearchOptions
 from accordant.pipeline.proof.claims import VerifyOptions
 from accordant.pipeline.simulation.schedules import schedule_of
 from accordant.verdict import PropertyResult, Reachable

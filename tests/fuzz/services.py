@@ -41,7 +41,7 @@ from accordant.interpreter import Machine, search
 from accordant.interpreter.state import State
 from accordant.interpreter.statements import Failed
 from accordant.interpreter.values import Undecided
-from accordant.modelcheck.portfolio import Search
+from accordant.modelcheck.bug_search import Search
 from accordant.pipeline.checks.interpreted import _outcomes, replay, spec_of
 from accordant.pipeline.files.modules import module_of
 from accordant.testing.campaign import Plan, simulate_seed

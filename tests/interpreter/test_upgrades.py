@@ -7,7 +7,7 @@ import accordant
 import pytest
 from accordant.interpreter import Upgrade
 from accordant.model.system import Requested
-from accordant.modelcheck.portfolio import Search
+from accordant.modelcheck.bug_search import Search
 from accordant.pipeline.checks.interpreted import replay_upgrade, spec_of
 from accordant.upgrade.losses import exact
 from accordant.verdict import Reachable

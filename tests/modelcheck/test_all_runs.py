@@ -3,6 +3,7 @@ reductions, and a report states the bounds."""
 
 import pytest
 from accordant.describe.common import deep
+from accordant.modelcheck.bug_search import Search
 from accordant.modelcheck.confirm import confirmed
 from accordant.modelcheck.explicit.exhaustive import ExploreOptions, Turn
 from accordant.modelcheck.instances.needs import claim_needs
@@ -11,7 +12,6 @@ from accordant.modelcheck.novelty import all_runs
 from accordant.modelcheck.novelty.all_runs import AllRuns
 from accordant.modelcheck.novelty.private_steps import private_moves
 from accordant.modelcheck.novelty.search import NoveltySearch
-from accordant.modelcheck.portfolio import Search
 from accordant.native.build import compiler
 from accordant.report.text.instances import runs_text
 from accordant.verdict import DeepBound

@@ -4,8 +4,8 @@ from dataclasses import replace
 
 import pytest
 from accordant.finite.steps.stepping import Updates
+from accordant.modelcheck.bug_search import Search
 from accordant.modelcheck.confirm import confirmed
-from accordant.modelcheck.portfolio import Search
 from accordant.modelcheck.replay import ReplayError
 from msgspec import structs
 

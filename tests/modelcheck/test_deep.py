@@ -5,12 +5,9 @@ from accordant.deadline import spend
 from accordant.describe.common import deep
 from accordant.model.system import Model
 from accordant.model.term import FALSE
-from accordant.modelcheck.background import Question, answers
 from accordant.modelcheck.confirm import confirmed
-from accordant.modelcheck.explicit.reachability import Sweep
 from accordant.modelcheck.novelty import compiled
 from accordant.modelcheck.novelty.search import NoveltySearch
-from accordant.modelcheck.portfolio import Search
 from accordant.modelcheck.replay import ReplayError, violations
 from accordant.native import build
 from accordant.native.build import compiler, using_cores
@@ -82,15 +79,6 @@ def test_deep_bugs_need_no_scenario(name: str, claim: str, seed: int) -> None:
     assert isinstance(found, Reachable)
     assert claim in violations(model, found.trace)
     assert found.bound.endswith("no single step can be removed")
-
-
-@pytest.mark.ci
-def test_it_gets_a_turn_with_and_without_inference(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(Sweep, "first_violation", lambda *given: None)
-    monkeypatch.setattr(Search, "_unroll", lambda *given: None)
-    model, _ = lock()
-    assert isinstance(Search(model).find_violation("closed", LONG), Reachable)
-    assert any(isinstance(one, Reachable) for _, one in answers(Question(model, ("closed",), LONG)))
 
 
 @pytest.mark.slow

@@ -8,8 +8,7 @@ from pathlib import Path
 import accordant
 import pytest
 from accordant.deadline import meter, spend
-from accordant.modelcheck.instances.enumeration import growing_scopes
-from accordant.modelcheck.portfolio import Search
+from accordant.modelcheck.bug_search import Search
 from accordant.modelcheck.scenarios import check as scenarios
 from accordant.native import build, engine
 
@@ -73,18 +72,15 @@ def test_an_unfinished_search_always_ends_at_the_same_state(
     model = compile_spec("specs/two_phase_commit.accord").model
 
     def search() -> tuple[object, float]:
-        before, sweep = meter().done, Search(model).sweep
-        sweep.begin_with(growing_scopes(model, {"Participant": 5, "Transaction": 3}))
-        assert sweep.violation("agreement", 0.6) is None
-        return sweep.coverage("agreement"), meter().done - before
+        before, own = meter().done, Search(model)
+        return own.find_violation("agreement", 0.6).deep, meter().done - before
 
     with build.using_cores(1):
         first = search()
         hasten(monkeypatch)
         spend(1234.567)
         assert search() == first
-    (_, (partial_,)), _ = first
-    assert partial_.states > 1000
+    assert first[0].steps > 1000
 
 
 def test_one_job_has_one_thread_and_one_compiler_at_a_time(

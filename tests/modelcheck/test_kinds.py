@@ -3,7 +3,7 @@
 from accordant.diagnostics import Source
 from accordant.frontend import compile_source
 from accordant.modelcheck.alternatives import kind, other_kinds
-from accordant.modelcheck.portfolio import Search
+from accordant.modelcheck.bug_search import Search
 from accordant.modelcheck.replay import replay, violations
 from accordant.modelcheck.scenarios.check import decide
 from accordant.verdict import Reachable

@@ -8,23 +8,20 @@ from accordant.deadline import Deadline, spend
 from accordant.frontend import compile_file
 from accordant.modelcheck.agenda import Agenda
 from accordant.modelcheck.bmc.transition import State
-from accordant.modelcheck.explicit.reachability import Sweep
+from accordant.modelcheck.bug_search import Search
 from accordant.modelcheck.instances.enumeration import growing_scopes
 from accordant.modelcheck.instances.needs import (
     claim_needs,
-    counterexample_sizes,
     is_inductive,
     minimum_sizes,
 )
 from accordant.modelcheck.instances.scope import uniform_scopes, with_parameters
-from accordant.modelcheck.portfolio import Search
 from accordant.pipeline.proof.claims import VerifyOptions
 from accordant.turns import interleave
 from msgspec.structs import replace
 
 from tests.compiling import compile_spec, model_of
 from tests.deciding import decide_claims
-from tests.inference.specimens import GREEDY
 
 TERMS = Path(__file__).parents[2] / "benchmarks/broken/terms_broken.accord"
 
@@ -116,7 +113,7 @@ def test_a_bug_that_needs_more_values_than_usual_is_found():
     assert len(found.trace.steps) == 3
 
 
-def test_a_counterexample_to_induction_gives_sizes_that_the_formula_does_not():
+def test_a_bug_may_need_sizes_that_the_formula_does_not_show():
     model = model_of(
         SHELF
         + "        crowded := exists a, b, c in items: a != b and b != c and a != c\n"
@@ -127,7 +124,6 @@ def test_a_counterexample_to_induction_gives_sizes_that_the_formula_does_not():
     assert is_inductive(model, scope_of(model, Item=2), None, 600) is True
     assert is_inductive(model, scope_of(model, Item=3), None, 600) is False
     report = decide_claims(model, VerifyOptions(counterexample_seconds=120))
-    assert [sizes["Item"] for sizes in counterexample_sizes(model, report.obligations)] == [3]
     assert report.status == "refuted"
 
 
@@ -137,24 +133,6 @@ def test_a_violated_initial_state_or_assertion_is_not_inductive():
         model_of(f"{SHELF}        assert rank = zero\n"),
     ):
         assert is_inductive(model, scope_of(model), None, 600) is False
-
-
-def test_only_instances_in_which_a_claim_can_fail_count_as_checked():
-    model = model_of(GREEDY.replace("!= some applicant", "is none", 1))
-    sweep = Sweep(model, [scope_of(model, Applicant=n) for n in (1, 2)])
-    assert sweep.violation("one_owner", 600) is None
-    (complete,), partial = sweep.coverage("one_owner")
-    assert (complete.sizes, partial) == ("1 Registrar, 2 Applicant, 1 Handle", ())
-
-
-@pytest.mark.slow
-def test_an_instance_that_was_not_finished_is_partial():
-    model = model_of(GREEDY.replace("!= some applicant", "is none", 1))
-    sweep = Sweep(model, [scope_of(model, Applicant=5, Handle=5)])
-    assert sweep.violation("one_owner", 1.5) is None
-    complete, (partial,) = sweep.coverage("one_owner")
-    assert complete == ()
-    assert partial.states > 0
 
 
 def attempts(is_small, scopes):

@@ -11,7 +11,7 @@ from accordant.describe.common import deep
 from accordant.model.system import Model
 from accordant.model.term import conjunction, conjuncts
 from accordant.modelcheck.confirm import confirmed
-from accordant.modelcheck.instances.enumeration import novelty_scopes
+from accordant.modelcheck.instances.drawn import Draws
 from accordant.modelcheck.novelty import sparse
 from accordant.modelcheck.novelty.instances import initial_states
 from accordant.modelcheck.novelty.search import NoveltySearch
@@ -248,7 +248,7 @@ role Node single never crashes:
 safety small: {claim}
 """)
     assert NoveltySearch(model).violation("small", 0.05) is None
-    (start,) = initial_states(model, next(novelty_scopes(model)), Deadline(None))
+    (start,) = initial_states(model, next(Draws(model, (), {}).small()), Deadline(None))
     walker = Walker(model, Random(0))
     assert max(len([*walker.walk(start, [model.actions * 99] * 20)]) for _ in range(3)) in (7, 8)
 

@@ -4,9 +4,9 @@ import pytest
 from accordant.finite.evaluate import evaluate
 from accordant.finite.steps.successors import initial_structure, machine
 from accordant.model.system import Model
+from accordant.modelcheck.bug_search import Search, SearchOptions
 from accordant.modelcheck.instances.enumeration import search_scopes
 from accordant.modelcheck.instances.scope import Scope
-from accordant.modelcheck.portfolio import Search, SearchOptions
 from accordant.modelcheck.replay import is_initial, violations
 from accordant.verdict import NotReached, Reachable
 

@@ -3,14 +3,13 @@
 from pathlib import Path
 
 import pytest
-from accordant.modelcheck.background import Beside, Question
+from accordant.modelcheck.bug_search import steps_for, work_of_steps
 from accordant.modelcheck.confirm import confirmed
-from accordant.modelcheck.explicit.reachability import Sweep
+from accordant.modelcheck.explicit.exhaustive import ExploreOptions, look
 from accordant.modelcheck.explicit.searched import searched
 from accordant.modelcheck.instances.needs import claim_needs
 from accordant.modelcheck.instances.scope import Scope, Sizes
 from accordant.modelcheck.novelty.search import NoveltySearch
-from accordant.modelcheck.shallow import first_look
 from accordant.native import build
 
 from tests.compiling import model_of
@@ -121,35 +120,11 @@ def test_a_shallow_bug_of_a_service_is_found_with_little_work(name, claim, most_
     assert len(found.trace.steps) <= most_steps
 
 
-def test_a_small_spec_gets_a_shortest_counterexample_without_c(without_c):
-    model = model_of(ELECTION.replace("durable voted", "voted"))
-    found = first_look(model, ["one_leader"])["one_leader"]
-    assert len(found.trace.steps) == 7
-    assert found.bound == "with 1 Voter, 2 Candidate, no execution has fewer steps"
-
-
-def test_a_violated_invariant_does_not_end_the_look(without_c):
-    text = ELECTION.replace("durable voted", "voted")
-    model = model_of(f"{text}invariant nobody_votes: forall v: Voter: v.voted is none\n")
-    assert [*first_look(model, ["nobody_votes", "one_leader"])] == ["one_leader", "nobody_votes"]
-
-
-def test_a_right_small_spec_costs_little(without_c):
-    model = model_of(ELECTION)
-    search = NoveltySearch(model)
-    assert first_look(model, ["one_leader"], begun=search) == {}
-    assert 0 < search.work < 0.15
-
-
-@pytest.mark.slow
-def test_the_search_beside_inference_continues_the_first_look():
-    model = model_of(ELECTION)
-    search = NoveltySearch(model)
-    first_look(model, ["one_leader"], begun=search)
-    before = search.work
-    with Beside(Question(model, ("one_leader",), 0.1), search) as beside:
-        beside.wait(60)
-    assert search.work > before
+def test_the_first_steps_of_a_small_spec_need_no_c(without_c):
+    wrong, right = model_of(ELECTION.replace("durable voted", "voted")), model_of(ELECTION)
+    steps = steps_for(right).first
+    assert NoveltySearch(wrong).find(["one_leader"], work_of_steps(steps), steps) is not None
+    assert NoveltySearch(right).find(["one_leader"], work_of_steps(steps), steps) is None
 
 
 def test_values_that_grow_for_ever_are_finitely_many_facts():
@@ -176,14 +151,5 @@ def test_readings_in_answers_and_arguments_have_zones(name):
 @pytest.mark.slow
 def test_zones_find_a_late_call_that_carries_a_reading():
     model = specimen("stamps")
-    found = Sweep(model, [smallest(model)]).violation("in_time", 20)
+    found = look(model, smallest(model), ExploreOptions(claims=["in_time"]), None).found
     assert "readings of up to" in confirmed(model, found).bound
-
-
-def test_an_instance_is_compiled_only_if_it_has_many_states(without_c):
-    model = model_of(ELECTION)
-    small = Sweep(model, [Scope((("Voter", 1), ("Candidate", 3)))])
-    assert small.violation("one_leader", 5) is None
-    assert small.whole[0].states > 30
-    with pytest.raises(AssertionError, match="C was compiled"):
-        Sweep(model, [Scope((("Voter", 4), ("Candidate", 3)))]).violation("one_leader", 5)

@@ -7,11 +7,11 @@ import pytest
 from accordant.finite.evaluate import evaluate
 from accordant.model.system import Model, Ticked
 from accordant.model.term import Sort, Var
+from accordant.modelcheck.bug_search import Search
 from accordant.modelcheck.interactive import Path as Execution
 from accordant.modelcheck.interactive import small_scope
 from accordant.modelcheck.liveness import eventually, possible
 from accordant.modelcheck.novelty.search import NoveltySearch
-from accordant.modelcheck.portfolio import Search
 from accordant.modelcheck.replay import is_initial, replay
 from accordant.modelcheck.scenarios import check as scenarios
 from accordant.verdict import Impossible, Possible, Reachable, Unknown

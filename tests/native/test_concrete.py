@@ -47,7 +47,7 @@ def test_its_steps_are_those_of_the_evaluator(path):
 def under_sanitizers():
     """Run all parts of the C code: searches of each style, collections, tails and all runs."""
     from accordant.model.system import Crashed
-    from accordant.modelcheck.instances.enumeration import novelty_scopes
+    from accordant.modelcheck.instances.drawn import Draws
     from accordant.modelcheck.novelty.description import Goal
     from accordant.modelcheck.novelty.instances import Instance
     from accordant.modelcheck.novelty.stalls import Stalls
@@ -59,7 +59,7 @@ def under_sanitizers():
         search.violation(None, 0.2)
     model = compile_spec(ROOT / "benchmarks/broken/prevote_deadlock.accord").model
     goal = Goal(model.eventualities[0], lambda one: not isinstance(one.trigger, Crashed), False)
-    stalls = Stalls(model, goal, [Instance(next(novelty_scopes(model)))], 0)
+    stalls = Stalls(model, goal, [Instance(next(Draws(model, (), {}).small()))], 0)
     assert [*stalls.candidates(allowance(0.6))]
 
 

@@ -1,14 +1,11 @@
 """The native engine counts the loops inside a step or a claim as work."""
 
 import pytest
-from accordant.deadline import meter
-from accordant.frontend import compile_file
 from accordant.modelcheck.explicit.searched import searched
 from accordant.modelcheck.instances.enumeration import growing_scopes
-from accordant.modelcheck.portfolio import Search
 from accordant.native.engine import Limits
 
-from tests.compiling import ROOT, model_of
+from tests.compiling import model_of
 
 WIDE = """protocol Wide
 opaque Item
@@ -34,11 +31,3 @@ def test_a_claim_over_wide_rows_counts_for_each_state():
     visit.close()
     assert visit.work >= work
     assert rounds < visit.work * 1e9  # no round takes less than a nanosecond
-
-
-@pytest.mark.slow
-def test_a_short_search_does_not_compile_a_program_for_each_initial_state():
-    model = compile_file(ROOT / "benchmarks/rounds/paxos_round.accord").model
-    before = meter().done
-    assert Search(model).sweep.first_violation(["agreement"], 1.5) is None
-    assert meter().done - before < 3.0

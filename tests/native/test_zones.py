@@ -10,12 +10,12 @@ from accordant.finite.steps.priority import HandlerPriority
 from accordant.finite.steps.successors import machine
 from accordant.model.clocks import NANOSECONDS, Ticked
 from accordant.model.term import BOOL
+from accordant.modelcheck.bug_search import Search
 from accordant.modelcheck.explicit.exhaustive import ExploreOptions, explore
 from accordant.modelcheck.explicit.searched import searched
 from accordant.modelcheck.instances.enumeration import growing_scopes
 from accordant.modelcheck.instances.initial_states import Keys
 from accordant.modelcheck.novelty.search import NoveltySearch
-from accordant.modelcheck.portfolio import Search
 from accordant.native.engine import Limits
 
 from tests.compiling import ROOT, model_of

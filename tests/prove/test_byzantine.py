@@ -8,7 +8,7 @@ from accordant.deadline import Deadline
 from accordant.describe.counterexamples.executions import trace_text
 from accordant.frontend import compile_file
 from accordant.model.system import Model
-from accordant.modelcheck.portfolio import Search, SearchOptions
+from accordant.modelcheck.bug_search import Search, SearchOptions
 from accordant.modelcheck.scenarios.check import decide
 from accordant.pipeline.proof.claims import VerifyOptions
 from accordant.prove.quorums.facts import prove_facts

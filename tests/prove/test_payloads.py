@@ -12,7 +12,7 @@ from accordant.finite.steps.successors import machine
 from accordant.frontend import abstracted
 from accordant.lower.payloads import abstract
 from accordant.model.term import INT
-from accordant.modelcheck.portfolio import Search
+from accordant.modelcheck.bug_search import Search
 from accordant.pipeline.proof.claims import VerifyOptions, try_claims
 from accordant.pipeline.proof.stages.of_spec import prove_without_inference
 from accordant.proofcheck.certificate import Refused, parse

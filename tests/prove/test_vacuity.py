@@ -3,7 +3,7 @@
 import pytest
 from accordant.model.system import Axiom
 from accordant.model.term import FALSE
-from accordant.modelcheck.portfolio import Search, SearchOptions
+from accordant.modelcheck.bug_search import Search, SearchOptions
 from accordant.prove.vacuity import Evidence, findings
 from msgspec.structs import replace
 

@@ -2,7 +2,7 @@
 
 import pytest
 from accordant.describe.counterexamples.executions import describe_steps
-from accordant.modelcheck.portfolio import Search
+from accordant.modelcheck.bug_search import Search
 
 from tests.compiling import model_of
 

@@ -4,7 +4,7 @@ import pytest
 from accordant.diagnostics import SpecError
 from accordant.model.term import symbols_of
 from accordant.model.text import show_term
-from accordant.modelcheck.portfolio import Search
+from accordant.modelcheck.bug_search import Search
 from accordant.pipeline import verify as pipeline
 from accordant.upgrade import compose, migrations
 from accordant.upgrade.gates import symbol_of

@@ -5,7 +5,7 @@ from textwrap import indent
 
 import pytest
 from accordant.model.claims import assertions_of
-from accordant.modelcheck.portfolio import Search
+from accordant.modelcheck.bug_search import Search
 from accordant.upgrade import Composed
 from accordant.verdict import Reachable
 

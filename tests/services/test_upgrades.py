@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 from accordant.model.system import Requested
-from accordant.modelcheck.portfolio import Search
+from accordant.modelcheck.bug_search import Search
 from accordant.upgrade import Composed, Mode, compose, migrations
 from accordant.verdict import Reachable
 

@@ -4,7 +4,7 @@ import pytest
 from accordant.diagnostics import Diagnostics, Source, SpecError
 from accordant.emit.identity import spec_hash
 from accordant.model.system import Model
-from accordant.modelcheck.portfolio import Search
+from accordant.modelcheck.bug_search import Search
 from accordant.prove.lemmas.houdini import Houdini
 from accordant.prove.options import VerifyOptions
 from accordant.syntax.format import formatted

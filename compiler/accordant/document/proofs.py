@@ -40,6 +40,7 @@ Cause = Literal[
     "may_fail",
     "postponed",
     "not_tried",
+    "not_checked",
     "unspecified",
 ]
 """Why a result is unknown. Unlike the wording of a `reason`, these names are stable."""
@@ -121,7 +122,7 @@ class Skipped(Record, frozen=True):
 
 
 class Searched(Record, frozen=True):
-    """The instances in which a search found no violation."""
+    """How far a search found no violation. Only `explore` searches instances exhaustively."""
 
     complete: list[Explored]
     partial: list[Skipped]
@@ -146,6 +147,7 @@ class Property(Record, frozen=True):
     - `execution` is a counterexample. `notes` says which outcomes of calls it depends on.
     - `searched` says how far the search for a bug went, and `checked` lists its instances.
     - `warnings` names the premises of a proved property that never hold.
+    - `cause` is `not_checked` if the violation of another claim has ended the run.
     """
 
     kind: Literal["safety", "invariant", "assertion"]
@@ -164,6 +166,7 @@ class Property(Record, frozen=True):
     notes: list[str] = []
     witness: Witness | None = None
     warnings: list[str] = []
+    cause: Cause | None = None
 
 
 class Loss(Record, frozen=True):

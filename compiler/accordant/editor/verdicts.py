@@ -11,7 +11,7 @@ from accordant.document.proofs import Verification
 from accordant.document.status import UNFINISHED
 from accordant.editor.open_claims import open_claims
 from accordant.report.text.assumptions import topics
-from accordant.report.text.instances import listed
+from accordant.report.text.instances import NOT_CHECKED, listed
 from accordant.report.text.outlines import outline_of
 from accordant.syntax import tree
 from accordant.typecheck.names.mentions import nodes
@@ -65,7 +65,7 @@ def verdicts(report: Data) -> dict[str, Verdict]:
         if result.get("kind") in ("available", "monotone"):  # of a quorum itself
             continue
         title = _title(result)
-        if report.get("not_tried") and result["status"] == "unknown":
+        if report.get("not_tried") and result["status"] == "unknown" and title != NOT_CHECKED:
             title += " by the quick check"
         shown = _execution(result, title)
         if hollow and result["status"] in ("proved", "vacuous"):
@@ -105,6 +105,8 @@ def whole(report: Data) -> str:
 
 
 def _title(result: Data) -> str:
+    if result.get("cause") == "not_checked":
+        return NOT_CHECKED
     status = result["status"]
     title = f"{_STATUSES.get(status, status)}{_resting(result.get('depends_on_assumptions', ()))}"
     if result.get("budget"):

@@ -1,6 +1,6 @@
 """Model checking of finite instances: bounded, explicit-state, liveness and scenarios.
 
-Read `portfolio` first: it runs the searches for a violation of safety.
+Read `bug_search` first: it runs the searches for a violation of safety.
 """
 
 LIVENESS_STATES = 500_000

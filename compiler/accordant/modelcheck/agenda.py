@@ -46,16 +46,6 @@ class Agenda[Result]:
         self._with_counterexample: list[Scope] = []
         self._checks = _CHECKS
 
-    def extend(self, planned: Iterable[Scope]) -> None:
-        """Add instances after the others."""
-        self._planned = chain(self._planned, planned)
-
-    def put_first(self, scopes: Iterable[Scope]) -> list[Entry[Result]]:
-        """Plan and return some instances. They come first, unless they have had an attempt."""
-        first = {scope: self._entry(scope) for scope in scopes}
-        self.entries = first | self.entries
-        return [*first.values()]
-
     def choose(self, useful: Callable[[Scope], bool] = lambda scope: True) -> Entry[Result] | None:
         """Return the instance of the next attempt; None if there is none for now.
 

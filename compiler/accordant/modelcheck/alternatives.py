@@ -15,7 +15,7 @@ from msgspec.structs import replace
 from accordant.deadline import allowance
 from accordant.model.system import Action, Crashed, Model, Recovered
 from accordant.model.term import FALSE, Apply, Symbol, conjuncts, symbols_of
-from accordant.modelcheck.portfolio import Search
+from accordant.modelcheck.bug_search import Search
 from accordant.verdict import Reachable
 
 _SHARE = 0.125

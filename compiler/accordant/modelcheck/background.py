@@ -1,353 +1,271 @@
-"""The search for counterexamples beside a proof, which gives it work as it sees fit.
+"""The search for a bug of one proof: in this process, or with several jobs in processes of its own.
 
-Its first look is always taken in this process. After that it has a process of its own if there is
-more than one job, and workers search with further seeds. Their executions are replayed here.
+The first process has the seed of a single job, and takes the early steps alone. So a shallow bug
+has the same counterexample on every machine. Then come the other seeds, all with a low priority, so
+that they slow no proof. No process waits for another, and their executions are replayed here.
 """
 
-import math
+import os
 import pickle
+import signal
 import sys
 import threading
-import time
-from collections.abc import Callable, Iterator
-from contextlib import ExitStack, closing, suppress
-from contextvars import copy_context
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import ExitStack, suppress
 from dataclasses import dataclass, replace
-from functools import cached_property, partial
-from typing import Self
+from functools import partial
+from math import inf
+from typing import Final, NamedTuple
 
 from accordant_common.processes import Aside, pipe_for_answers
 lazy from accordant_common.workers.pool import WorkerPool
 
-from accordant.deadline import METER, Deadline, budget, enter_phase, limited, meter, unless
-from accordant.heuristics import adopt, failed_searches, heuristic
+from accordant.deadline import Deadline, limited, time_left, uncounted, unless
+from accordant.heuristics import ReplayError, adopt, failed_searches, heuristic
 from accordant.model.system import Model
+from accordant.modelcheck.bug_search import (
+    EARLY_STEPS,
+    Search,
+    SearchOptions,
+    work_of_steps,
+)
 from accordant.modelcheck.confirm import confirmed
-from accordant.modelcheck.instances.needs import Needs
-from accordant.modelcheck.novelty.budgets import deep_work
+from accordant.modelcheck.novelty.executions import Found
 from accordant.modelcheck.novelty.search import NoveltySearch
-from accordant.modelcheck.portfolio import Search, SearchOptions
-from accordant.modelcheck.shallow import SHORTER, first_look
 from accordant.modelcheck.trace_transfer import Execution, by_name, taken_again
 from accordant.native.build import using_cores
-from accordant.turns import Turns, coroutine
-from accordant.verdict import NotReached, Reachable
+from accordant.verdict import DeepBound, NotReached, Reachable, joined
 lazy from accordant.modelcheck.on_workers import searching
 
-_AFTERWARDS = 1.5
-"""The work for the other claims, once one is violated."""
+_AFTERWARDS: Final = 600_000
+"""The steps for the safety claims, once an invariant is violated."""
 
-_LEAST = 0.01
-"""The least work of a turn."""
+_OTHER_SEED: Final = 50_000
+"""The distance between the seeds of two processes."""
 
-_OTHER_SEED = 50_000
-"""The distance between the seeds of two processes, so that the second repeats no choices."""
+_MOST_PROCESSES: Final = 8
+"""Each takes up to about 300 MB."""
 
-_NAME = "the search for a counterexample"
+_NICENESS: Final = 10
+"""On a core that the prover needs, the search gets a tenth of the time."""
+
+_REPORTS: Final = 0.25
+"""The seconds between two reports of a process."""
 
 
 @dataclass(frozen=True, slots=True)
 class Question:
-    """Which claims may be violated, and the most `work` for all of them, after the first `look`.
+    """Which claims may be violated, and the most `work` of a seed.
 
-    `hints`: see `Search`. `jobs`: the cores of the search and the proof together. `begins_deep`:
-    whether novelty search then has a head start. The others are those of `SearchOptions`.
+    With `wants_all`, a violation is followed by a brief search for each of the other claims.
     """
 
     model: Model
     names: tuple[str, ...]
-    work: float
-    hints: tuple[Needs, ...] = ()
-    endless: bool = False
+    work: float = inf
     seed: int = 0
-    jobs: int = 1
-    look: float = 0.0
-    begins_deep: bool = False
-    compiles: bool = True
-    unsearched: str = ""
-
-    @property
-    def head_start(self) -> float:
-        """The work of novelty search before the other searches begin."""
-        return self.look + (min(deep_work(self.model), self.work) if self.begins_deep else 0.0)
+    wants_all: bool = False
 
 
-class Beside:
-    """A search and its answers so far, with the time limit of the code that makes it. Close it."""
+class _News(NamedTuple):
+    """What a process has done so far. `notes`: on searches that have failed."""
+
+    bound: DeepBound | None = None
+    work: float = 0.0
+    is_early: bool = True
+    executions: tuple[Execution, ...] = ()
+    notes: tuple[tuple[str, str], ...] = ()
+    disagreement: str = ""
+
+
+class BugSearch:
+    """A search and its answers so far. Close it."""
 
     def __init__(
         self,
         question: Question,
-        begun: NoveltySearch | None = None,
+        jobs: int = 1,
         pool: WorkerPool | None = None,
+        begun: NoveltySearch | None = None,
     ) -> None:
-        """`begun`: a search of the same model, which it continues."""
+        """`jobs`: of the search and the proof together. `begun`: a search to continue here."""
         self.question = question
-        self._begun: NoveltySearch | Search | None = begun
-        self._context, self._running = copy_context(), ExitStack()
-        self._found = threading.Event()
-        self._violations: dict[str, Execution | Reachable] = {}
-        self._bounds: dict[str, NotReached] = {}
-        self._failures: dict[str, str] = {}
-        self._turns: Turns[None] | None = None
-        self._process: Aside | None = None
-        self._processes = 0
+        self.executions: tuple[Reachable, ...] = ()
+        """The confirmed violations, as of the last call of any method."""
+        self._count = min(_MOST_PROCESSES, jobs // 2)
+        seed = question.seed + _OTHER_SEED * self._count
+        self.here = Search(question.model, SearchOptions(seed=seed), begun=begun)
         self._pool = pool
-        self._from_workers: list[Execution] = []
-        self._has_looked = self._ended = self._is_busy = False
-        self._work = self._started = 0.0
-
-    def __enter__(self) -> Self:
-        return self
-
-    def __exit__(self, *error: object) -> None:
-        self.close()
+        self._processes: list[Aside] = []
+        self._news: dict[int, _News] = {}
+        self._received: Sequence[Execution] = ()
+        self._found = threading.Event()
+        self._running, self._lock = ExitStack(), threading.Lock()
+        self._is_closed = self._has_all_seeds = False
+        if self._count:
+            self._start(0)
 
     def close(self) -> None:
-        """End it. Its answers remain."""
-        self._work = self.work
+        """End its processes. Its answers remain."""
+        with self._lock:
+            self._is_closed = True
         self._running.close()
-        self._process, self._ended = None, True
-        adopt(self._failures)
-
-    def ask(self, question: Question) -> None:
-        """Continue with other claims, hints or work, from the next turn on."""
-        if question == self.question or self.has_found:
-            return
-        self.question = question
-        if question.names and (self._process is not None or self._ended):
-            self.close()  # a violation may still arrive, which another seed need not find
-            self._turns, self._ended = None, self.has_found
-
-    # --- what it knows ------------------------------------------------------------------------
-
-    @cached_property
-    def novelty(self) -> NoveltySearch:
-        """The search on real values in this process."""
-        question, begun = self.question, self._begun
-        if isinstance(begun, NoveltySearch):
-            return begun
-        return NoveltySearch(question.model, question.hints, question.seed)
+        adopt(dict(note for news in self._news.values() for note in news.notes))
 
     @property
-    def idle_search(self) -> NoveltySearch | Search | None:
-        """The search in this process, for others to continue; None in the middle of a turn."""
-        is_idle = self._turns is None or (self._ended and not self._from_workers)
-        return (self._begun or self.novelty) if is_idle else None
+    def has_processes(self) -> bool:
+        """Whether it continues while this process does something else."""
+        return bool(self._count) and not self._is_closed
 
     @property
     def has_found(self) -> bool:
-        """Whether there is an execution that violates a claim."""
-        return self._found.is_set()
+        """Whether there are `executions`. Raises `ReplayError`."""
+        for news in [*self._news.values()]:
+            if news.disagreement:
+                raise ReplayError(news.disagreement)
+        if self._received and not self.executions:
+            self._keep([taken_again(self.question.model, one) for one in self._received])
+        return bool(self.executions)
 
     @property
-    def has_ended(self) -> bool:
-        """Whether the answers are final."""
-        if self._process is not None:
-            return self._process.has_ended
-        has_work = self._look or self.question.work >= _LEAST / 2
-        return self._ended or not self.question.names or not has_work
-
-    @property
-    def is_wanted(self) -> bool:
-        """Whether it has open claims, and is not taking a turn."""
-        return bool(self.question.names) and not self._is_busy
-
-    @property
-    def work(self) -> float:
-        """The work that it has done; that of another process can only be timed."""
-        return self._work + (0.0 if self._process is None else time.monotonic() - self._started)
-
-    @property
-    def executions(self) -> tuple[Reachable, ...]:
-        """The confirmed violations. Raises `ReplayError`."""
-        model = self.question.model
-        return tuple(
-            confirmed(model, taken_again(model, one) if isinstance(one, Execution) else one)
-            for one in list(self._violations.values())
-        )
+    def bound(self) -> DeepBound | None:
+        """How far all seeds have looked."""
+        bounds = (news.bound for news in [*self._news.values()])
+        return joined([*filter(None, (*bounds, self.here.novelty.bound))])
 
     @property
     def answers(self) -> dict[str, Reachable | NotReached]:
-        """The same, and how far it has looked for the other claims."""
-        found: dict[str, Reachable | NotReached] = {one.name: one for one in self.executions}
-        for name in self.question.names:
-            if name not in found:
-                found[name] = self._bounds.get(name) or self._only_novelty.not_reached(name)
-        return found
-
-    @cached_property
-    def _only_novelty(self) -> Search:
-        return _search_for(self.question, self.novelty)
-
-    # --- its turns ----------------------------------------------------------------------------
-
-    def catch_up(self, work: float) -> None:
-        """Let it continue until it has had so much work in all, but wait for no other process."""
-        self._continue(Deadline(None), work, waits=False)
-
-    def wait(self, seconds: float, work: float = math.inf) -> None:
-        """Let it continue to its end, for at most so many seconds and so much more work."""
-        self._continue(Deadline(seconds), self.work + work, waits=True)
+        """The violations, and how far it has looked for the other claims."""
+        found = {one.name: one for one in self.executions}
+        bound, names = self.bound, self.question.names
+        return {name: found.get(name) or self.here.not_reached(name, bound) for name in names}
 
     def unless_found[Result](self, run: Callable[[], Result]) -> Result | None:
-        """Return the result of `run`, unless the other process finds a violation meanwhile."""
+        """Return the result of `run`, unless another process finds a violation meanwhile."""
+        is_alone = self._is_closed or not (self._count or self._has_all_seeds)
+        return run() if is_alone else unless(self._found, run)
+
+    def take_steps(self, steps: int, names: Sequence[str]) -> None:
+        """Search for violations of some of the claims, until there are so many steps in all.
+
+        Of a search in other processes, only the early steps are waited for.
+        """
+        if not self._count:
+            self._search_here(names, min(work_of_steps(steps), self.question.work), steps)
+            if steps > EARLY_STEPS and not self.has_found:
+                self._start_other_seeds()
+            return
+        first = self._processes[0]
+        while self._news[0].is_early and not (first.has_ended or self._found.is_set()):
+            if time_left() <= 0:
+                return
+            first.wait(0.01)
+
+    def finish(self, work: float, steps: float, names: Sequence[str]) -> None:
+        """Search here until all seeds have had so much work or so many steps, the solver last."""
+        solver, others = self.here.solver_work(work), [*self._news.values()]
+        steps -= sum(news.bound.steps for news in others if news.bound)
+        self._search_here(names, work - solver - sum(news.work for news in others), steps)
+        if not self.has_found:
+            with uncounted():
+                found = self.here.solved(names, self.here.solver_work(work))
+            self._keep([found] if found else [])
+
+    def _search_here(self, names: Sequence[str], work: float, steps: float) -> None:
+        """Its work is not counted, or the next quick round would be as hurried as a large one."""
         if self.has_found:
-            return None
-        return run() if self.question.jobs == 1 else unless(self._found, run)
-
-    def _continue(self, deadline: Deadline, until: float, *, waits: bool) -> None:
-        """After a violation it takes its last answers, whatever the work; it has its own limits."""
-        self._is_busy = True
-        try:
-            while not self.has_ended and (
-                self.has_found or (self.work < until and deadline.remaining > 0)
-            ):
-                if self._from_workers:
-                    self.close()
-                elif self._process is not None:
-                    if not (waits or self.has_found):
-                        return
-                    self._process.wait(0.05)
-                else:
-                    before = meter().done
-                    self._turn(deadline, until - self._work)
-                    self._work += meter().done - before
-        finally:
-            self._is_busy = False
-
-    @property
-    def _look(self) -> float:
-        """The work that is left of the first look."""
-        left = self.question.look - self._work
-        return 0.0 if self._has_looked or left < _LEAST / 2 else left
-
-    def _turn(self, deadline: Deadline, work: float) -> None:
-        if self._look:
-            self._context.run(METER.set, meter())
-            self._context.run(self._take_look, deadline, max(_LEAST, min(work, self._look)))
-        elif self.question.jobs > 1:
-            self._has_looked = True
-            self._processes += 1
-            question = self.question
-            question = replace(question, seed=question.seed + _OTHER_SEED * self._processes)
-            question = question if self._processes == 1 else replace(question, begins_deep=False)
-            aside = Aside("accordant.modelcheck.background", question, self._keep)
-            self._process, self._started = self._running.enter_context(aside), time.monotonic()
-            self._ask_workers()
-        else:
-            if self._turns is None:
-                self._has_looked = True
-                turns = self._context.run(coroutine, self._search)
-                self._turns = self._running.enter_context(closing(turns))
-                self._ask_workers()
-            next(self._turns, None)
-
-    def _ask_workers(self) -> None:
-        if self._pool is None:
             return
+        with uncounted(), using_cores(1):
+            if found := self.here.find(names, work - self.here.novelty.work, steps):
+                self._keep([*_shown(self.here, found, replace(self.question, names=(*names,)))])
 
-        def keep(found: Execution) -> None:
-            self._from_workers.append(found)
-            self._keep((found.claim, found))
+    def _keep(self, executions: Sequence[Reachable]) -> None:
+        self.executions = tuple(confirmed(self.question.model, one) for one in executions)
 
-        question = self.question
-        task = question.model, question.names, question.hints
-        self._running.enter_context(searching(self._pool, *task, question.seed, keep))
+    # --- other processes; their threads call these --------------------------------------------
 
-    def _take_look(self, deadline: Deadline, work: float) -> None:
-        question, before = self.question, meter().done
-        enter_phase(0, 1, "searching the smallest instances for a counterexample")
-        with budget(deadline.remaining), heuristic(_NAME):
-            model, names = question.model, question.names
-            found = first_look(model, names, question.hints, work, question.seed, self.novelty)
-            for answer in found.items():
-                self._keep(answer)
-        self._ended = self.has_found
-        self._has_looked = meter().done - before < work / 2 and deadline.remaining > 0  # it is idle
+    def _start(self, number: int) -> None:
+        question = replace(self.question, seed=self.question.seed + _OTHER_SEED * number)
+        self._news[number] = _News()
+        process = Aside(__name__, (question, not number), partial(self._take, number))
+        self._processes.append(self._running.enter_context(process))
 
-    def _search(self) -> None:
-        try:
-            enter_phase(0, 1, "searching for a counterexample")
-            with using_cores(1), heuristic(_NAME):
-                while not self._answer(self.question):
-                    pass
-        finally:
-            self._ended = True
+    def _start_other_seeds(self) -> None:
+        with self._lock:
+            if self._is_closed or self._has_all_seeds or not (self._count or self._pool):
+                return
+            self._has_all_seeds = True
+            for number in range(1, self._count):
+                self._start(number)
+            if self._pool is not None:
+                task = self.question.model, self.question.names, self.question.seed
+                self._running.enter_context(searching(self._pool, *task, self._receive))
 
-    def _answer(self, question: Question) -> bool:
-        """Search to the end, unless there is a new question. Return whether it has."""
-        self._begun = search = _search_for(question, self._begun or self.novelty)
-        search.on_violation = self._found.set
-        for answer in answers(question, search):
-            self._keep(answer)
-            if question is not self.question and not self.has_found:
-                return False
-        return question is self.question or self.has_found
+    def _take(self, number: int, news: _News) -> None:
+        self._news[number] = news
+        if news.executions or news.disagreement:
+            self._receive(news.executions)
+        elif not news.is_early and news.work < self.question.work:
+            self._start_other_seeds()
 
-    def _keep(self, answer: tuple[str, Execution | Reachable | NotReached | str]) -> None:
-        """Take an answer about a claim, or the note on a search that has failed."""
-        name, found = answer
-        if isinstance(found, str):
-            self._failures[name] = found
-        elif isinstance(found, NotReached):
-            self._bounds[name] = found
-        else:
-            self._violations[name] = found
-            self._found.set()
+    def _receive(self, executions: Sequence[Execution]) -> None:
+        self._received = self._received or executions
+        self._found.set()
 
 
-def _search_for(question: Question, begun: NoveltySearch | Search | None = None) -> Search:
-    options = SearchOptions(
-        shorter=SHORTER,
-        seed=question.seed,
-        compiles=question.compiles,
-        endless=question.endless,
-        unsearched=question.unsearched,
-    )
-    return Search(question.model, options, question.hints, begun)
+def _shown(search: Search, first: Found, question: Question) -> Iterator[Reachable]:
+    """Yield short executions for a violation, and for those that a brief search adds.
 
-
-def answers(
-    question: Question, search: Search | None = None
-) -> Iterator[tuple[str, Reachable | NotReached]]:
-    """Search until a claim is violated, the work is done, or nothing is left to search.
-
-    A later answer about a claim replaces an earlier one.
+    Invariants are there for the sake of other claims, so a false one is not the last word.
     """
-    if not (names := question.names):
-        return
-    search = search or _search_for(question)
-    deep = question.head_start - search.novelty.work if question.begins_deep else 0.0
-    with heuristic("novelty search"):
-        if deep > 0 and (met := [*search.deep_violations(names, deep)]):
-            yield from ((one.name, one) for one in met)
-            return
-    for found in search.turns(names, question.work):
-        if found is None:
-            yield from ((name, search.not_reached(name)) for name in names)
-            continue
-        yield found.name, found
-        for name, share in search.shares([name for name in names if name != found.name]):
-            yield name, search.find_violation(name, max(0.1, share * _AFTERWARDS))
+    invariants, found = search.novelty.invariants, [first]
+    steps, work = search.novelty.steps + _AFTERWARDS, min(question.work, work_of_steps(_AFTERWARDS))
+    end = search.novelty.work + work
+    while question.wants_all or found[-1].point.broken in invariants:
+        broken = {one.point.broken for one in found} | (set() if question.wants_all else invariants)
+        names = [name for name in question.names if name not in broken]
+        if not (names and (other := search.find(names, end - search.novelty.work, steps))):
+            break
+        found.append(other)
+    # Of an invariant and a safety claim, only the latter is worth more than the removal of steps.
+    for one in found[:-1]:
+        yield search.novelty.shortened(*search.novelty.in_model(one))
+    yield search.shown(found[-1])
 
 
 def main() -> None:
     """Answer one question."""
     target = pipe_for_answers()
+    with suppress(EOFError, BrokenPipeError), using_cores(1), failed_searches() as notes:
+        question, is_first = pickle.load(sys.stdin.buffer)
+        search = Search(question.model, SearchOptions(seed=question.seed))
+        novelty, is_early, due = search.novelty, is_first, Deadline(_REPORTS)
 
-    def send(*answers: tuple[str, Execution | NotReached | str]) -> None:
-        for answer in answers:
-            pickle.dump(answer, target)
-        target.flush()
+        def send(executions: Sequence[Reachable] = (), disagreement: str = "") -> None:
+            nonlocal due
+            found, failed = tuple(map(by_name, executions)), (*notes.items(),)
+            news = _News(novelty.bound, novelty.work, is_early, found, failed, disagreement)
+            pickle.dump(news, target)
+            target.flush()
+            due = Deadline(_REPORTS)
 
-    def search(question: Question, notes: dict[str, str]) -> None:
-        for name, found in answers(question):
-            send(*notes.items(), (name, found if isinstance(found, NotReached) else by_name(found)))
+        def run() -> None:
+            nonlocal is_early
+            work = min(question.work, work_of_steps(EARLY_STEPS))
+            found = search.find(question.names, work, EARLY_STEPS) if is_first else None
+            if found is None:
+                is_early = False
+                send()
+                os.nice(_NICENESS)
+                found = search.find(question.names, question.work - novelty.work)
+            send([*_shown(search, found, question)] if found else ())
 
-    with suppress(EOFError, BrokenPipeError):
-        question: Question = pickle.load(sys.stdin.buffer)
-        with using_cores(question.jobs - 1), failed_searches() as notes:
-            with heuristic(_NAME):
-                limited(None, partial(search, question, notes))  # for the limit on memory
-            send(*notes.items())
+        novelty.on_turn = lambda: due.remaining <= 0 and send()
+        signal.signal(signal.SIGTERM, lambda *_: sys.exit())  # so that the C compiler ends too
+        try:
+            with heuristic("the search for a counterexample"):
+                limited(None, run)  # for the limit on memory
+        except ReplayError as error:
+            send(disagreement=str(error))
+        if notes:
+            send()

@@ -3,7 +3,7 @@
 The pieces are short, since the obligations of the proof wait for the same workers.
 """
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import Future
 from contextlib import closing, contextmanager, suppress
 from dataclasses import dataclass
@@ -14,9 +14,7 @@ from typing import Final
 from accordant_common.workers.pool import Job, Piece, WorkerPool, WorkerPoolError
 
 from accordant.model.system import Model
-from accordant.modelcheck.instances.needs import Needs
-from accordant.modelcheck.portfolio import Search, SearchOptions
-from accordant.modelcheck.shallow import SHORTER
+from accordant.modelcheck.bug_search import Search, SearchOptions
 from accordant.modelcheck.trace_transfer import Execution, by_name
 from accordant.native.build import using_cores
 
@@ -31,7 +29,6 @@ _FIRST_SEED: Final = 1_000_000
 class _Wanted:
     model: Model
     names: tuple[str, ...]
-    hints: tuple[Needs, ...]
 
 
 @contextmanager
@@ -39,22 +36,21 @@ def searching(
     pool: WorkerPool,
     model: Model,
     names: tuple[str, ...],
-    hints: tuple[Needs, ...],
     seed: int,
-    keep: Callable[[Execution], None],
+    keep: Callable[[Sequence[Execution]], None],
 ) -> Iterator[None]:
     """Search during the body. Another thread calls `keep` with the first violations, unconfirmed.
 
     Workers that are lost only search less, so the search here continues without them.
     """
-    job, stop = Job(_begin, _Wanted(model, names, hints)), Future[bytes | None]()
+    job, stop = Job(_begin, _Wanted(model, names)), Future[bytes | None]()
 
     def listen() -> None:
         pieces = map(Piece, count(seed + _FIRST_SEED))
         with suppress(WorkerPoolError), closing(pool.share(job, pieces, stop=stop)) as answers:
             found = next((one for _, one in answers if isinstance(one, list) and one), ())
-            for execution in found:
-                keep(execution)
+            if found:
+                keep(found)
 
     thread = Thread(target=listen, name="workers' search", daemon=True)
     thread.start()
@@ -71,9 +67,10 @@ def _begin(wanted: _Wanted) -> Callable[[int], list[Execution]]:
 
     def answer(seed: int) -> list[Execution]:
         nonlocal search
-        options = SearchOptions(shorter=SHORTER, seed=seed)
-        search = search or Search(wanted.model, options, wanted.hints)
+        search = search or Search(wanted.model, SearchOptions(seed=seed))
+        names = [name for name in wanted.names if name not in search.novelty.invariants]
         with using_cores(1):
-            return [by_name(found) for found in search.deep_violations(wanted.names, _PIECE)]
+            found = search.find(names or wanted.names, _PIECE)
+            return [by_name(search.shown(found))] if found else []
 
     return answer

@@ -105,9 +105,8 @@ def _is_execution(model: Model, trace: Trace) -> bool:
 
 def _spare(model: Model) -> frozenset[Sort]:
     """Return the sorts of nodes and values on whose size no threshold or parameter depends."""
-    if model.assumptions:
-        return frozenset()
     conditions = [*(q.threshold for q in model.quorums), *(b.limit for b in model.byzantine)]
+    conditions += (assumption.condition for assumption in model.assumptions)
     totals = (q.name for one in conditions for q in quantities(one) if q.kind == "total")
     counted = voters_of(model).union(totals)
     plain = (d.sort for d in model.sorts if d.symmetric)

@@ -74,7 +74,7 @@ class Progress:
     `states`: found so far, each counted once. `steps`: taken. `depth`: of the present level, which
     has `level` states. `waiting`: states found on the next one. `memory` and `disk` in bytes.
     `all_states`: with those of a symmetric instance that are permutations of these.
-    `dropped`: whether states were not expanded, on too wide a level or after a violation.
+    `dropped`: whether states were not expanded, on too wide a level.
     `narrowed`: whether there were such levels, so that later ones may have states reached earlier.
     `limited`: `BY_RANGE` if a step was not taken because it would store a value outside its range,
     plus `BY_OFFSETS` if readings of different clocks were compared as if these were far apart, plus
@@ -198,18 +198,9 @@ class Engine:
             ]
         return tuple(found)
 
-    def resume(
-        self,
-        ignored: Collection[str] = (),
-        reported: Collection[str] = (),
-        ends: Collection[str] = (),
-    ) -> None:
-        """Clear the hits, and stop checking the `ignored` claims.
-
-        The `reported` claims give no further hits. A state that violates one of `ends` is not
-        expanded.
-        """
-        self._library.resume(self._bits(ignored), self._bits(reported), self._bits(ends))
+    def resume(self, ignored: Collection[str] = ()) -> None:
+        """Clear the hits, and stop checking the `ignored` claims."""
+        self._library.resume(self._bits(ignored))
 
     def _bits(self, claims: Collection[str]) -> ctypes.Array[ctypes.c_uint64]:
         words = (_U64 * (len(self.program.claims) // WORD + 2))()
@@ -300,7 +291,7 @@ def _typed(library: ctypes.CDLL) -> ctypes.CDLL:
         "print_of": (_U64, words),
         "state_before": (_U64, _U64),
         "hits_of": (ctypes.c_uint32, ctypes.c_uint32, words, few),
-        "resume": (None, words, words, words),
+        "resume": (None, words),
         "successors": (_U64, words, words, few, _U64, _U64),
         "save": (whole, whole),
         "restore": (whole, whole),

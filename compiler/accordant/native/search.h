@@ -1,8 +1,6 @@
 /* The main loop of the breadth-first search, and the functions that engine.py calls. */
 
 void broken(Worker *w, u64 print, u32 claim) {
-    w->at_wall |= walls[claim >> 6] >> (claim & 63) & 1;
-    if (known[claim >> 6] >> (claim & 63) & 1) return;
     pthread_mutex_lock(&E.lock);
     Hit hit = {print, claim, w->action};
     for (u32 i = 0; i < KEPT_HITS; i++) {       /* the least ones, in order */
@@ -25,12 +23,7 @@ INLINE void settle(Worker *w, const u64 *t, u64 print, u64 from, u64 names, u32 
     w->found++;
     if (CLAIMS) {
         w->action = action;
-        w->at_wall = 0;
         judge(w, t, print, asked[action]);
-        if (w->at_wall) {
-            E.dropped = 1;
-            return;
-        }
     }
     if (!SMALL && E.width) ROUNDS(SPARSE ? D : W);
     if (is_in_beam(t, print)) store(w, t, print, words);
@@ -376,11 +369,8 @@ u32 hits_of(u32 claim, u64 *prints, u32 *by) {
     return count;
 }
 
-/* Clear the hits. `ignored` claims (one bit each) are no longer checked, and `reported` ones give
-   no more hits. A state that violates one of `ends` is not expanded. */
-void resume(const u64 *ignored, const u64 *reported, const u64 *ends) {
-    memcpy(known, reported, sizeof known);
-    memcpy(walls, ends, sizeof walls);
+/* Clear the hits. `ignored` claims (one bit each) are no longer checked. */
+void resume(const u64 *ignored) {
     memset(E.hits, 0, sizeof E.hits);
     E.hit = 0;
     for (u32 a = 0; a <= ACTIONS; a++)

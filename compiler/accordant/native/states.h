@@ -46,7 +46,6 @@ static struct {
 } E;
 
 u64 asked[ACTIONS + 1][CW];
-static u64 walls[CW], known[CW];                /* claims whose violation ends a path; reported ones */
 
 /* --- the table ------------------------------------------------------------------------------- */
 

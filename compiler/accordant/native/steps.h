@@ -88,7 +88,7 @@ typedef struct Worker {
     u64 t[SMALL ? 1 : FULL];                    /* large states: the next one, made in place */
     Words dirty, held;                          /* written in `t`; not zero in `s` */
     u64 facts[ELEMENTS + 1];                    /* see symmetry.h */
-    int mode, at_wall, lost;                    /* lost: the step has a reading that has no place */
+    int mode, lost;                             /* lost: the step has a reading that has no place */
     int sampling;                               /* see sampling.h */
     struct Case *cases;                         /* see zones.h */
     u32 action, head, tail;

@@ -7,7 +7,7 @@ class Stage(StrEnum):
     """What `verify`, `verify --from` and `infer` try, as `--profile` and `--skip` name it."""
 
     SEARCH = "search"
-    """Search for a bug, beside the others, for as long as a claim is open."""
+    """Search for a bug: first, and again while a claim is open."""
 
     CACHED = "cached-lemmas"
     """Prove with the lemmas that were stored for this model, or for the same claims."""
@@ -19,7 +19,7 @@ class Stage(StrEnum):
     """Prove with the lemmas of the last run, although the claims have changed."""
 
     SCENARIOS = "scenarios"
-    """Check the scenarios, first those that expect a violation."""
+    """Check the scenarios that expect a violation."""
 
     DERIVED = "derived-lemmas"
     """Read candidate lemmas off the code, and select those that the claims need."""
@@ -35,9 +35,6 @@ class Stage(StrEnum):
 
     INFERENCE = "inference"
     """Infer invariants."""
-
-    PAST_INVARIANTS = "past-invariants"
-    """Search for violations of the claims that another refutation has left open."""
 
     LIVENESS = "liveness"
     """Give the time that is left to the liveness claims that had to wait for inference."""

@@ -49,6 +49,7 @@ from accordant.prove.observer import NOBODY, Observer
 from accordant.prove.options import VerifyOptions
 from accordant.stopwatch import Times, recording, timed
 from accordant.verdict import (
+    Cause,
     Finding,
     NotReached,
     Reachable,
@@ -167,10 +168,12 @@ def report_on(
     *,
     search: bool = True,
     is_upgrade: bool = False,
+    stops_at_bugs: bool = True,
 ) -> Report:
     """Verify one spec. Without `search`, a bug is looked for only before a search for lemmas.
 
-    `is_upgrade`: its lemmas go into the proof of an upgrade afterwards.
+    `is_upgrade`: its lemmas go into the proof of an upgrade afterwards. Unless it `stops_at_bugs`,
+    each claim gets a verdict.
     """
     options = options_of(settings, pool, selected(one.model, settings.only), search)
     options = continuing(
@@ -179,7 +182,8 @@ def report_on(
             options,
             sizes=checked_sizes(one.model, settings),
             needs_texts=is_upgrade,
-            searches_before_lemmas=not search,
+            stops_at_bugs=stops_at_bugs,
+            searches_if_unproved=not search,
         ),
     )
     liveness = EarlyLiveness(observer)
@@ -219,9 +223,9 @@ def run_stages(
             report = limit.interrupted(model, options.only, report_so_far(state))
         else:
             report = final_report(state)
-        if report.inferred.is_postponed or report.inferred.attempt is not None:
+        if report.inferred.attempt is not None:
             report = explained(one, report)
-        deep = state.search and state.search.novelty.bound
+        deep = state.search and state.search.bound
         return replace(report, seconds=time.monotonic() - start, deep=deep)
 
     # Claims of linearizability enter the stages as safety claims about their marks.
@@ -251,6 +255,8 @@ def _is_settled(report: Report) -> bool:
     """Whether more time would change nothing: all is proved, or refuted by an execution."""
     if any(finding.kind in ("unseen_action", "failed_search") for finding in report.findings):
         return False  # another run may show that the action is unreachable, or finish the search
+    if any(result.cause is Cause.NOT_CHECKED for result in report.properties):
+        return bool(report.executions)
     if any(isinstance(result.with_loss, Unknown) for result in report.possibilities):
         return False
     return report.status == "proved" or (

@@ -10,10 +10,9 @@ from typing import TYPE_CHECKING, Protocol
 from accordant.verdict import Counterexample, Key, Reachable
 
 if TYPE_CHECKING:
-    from accordant.model.system import Eventuality, Model, Property, Scenario
-    from accordant.model.term import Symbol
-    from accordant.searches import NoveltySearch, Search, Survey
-    from accordant.verdict import EventualityResult, ScenarioResult
+    from accordant.model.system import Eventuality, Model, Property
+    from accordant.searches import NoveltySearch, Survey
+    from accordant.verdict import ScenarioResult
 
 
 class StuckSearch(Protocol):
@@ -29,28 +28,14 @@ class Findings:
 
     suspects: frozenset[Key] = frozenset()
     """The obligations that have failed before, and so are tried first."""
-    executions: tuple[Reachable, ...] = ()
-    """Violations of the claims."""
-    lassos: dict[str, EventualityResult] = field(default_factory=dict)
-    """The refutations of `eventually` claims, by their names."""
     scenarios: tuple[ScenarioResult, ...] = ()
     """The verdicts of a first look at those that expect a violation."""
-    decided_scenarios: dict[tuple[tuple[Symbol, ...], Scenario], ScenarioResult] = field(
-        default_factory=dict
-    )
-    """The final verdicts on others, by the model's symbols, to which a lemma may add a history."""
-    search: NoveltySearch | Search | None = None
+    search: NoveltySearch | None = None
     """The search that has looked for violations, which later ones of the same model continue."""
     paused: dict[str, Survey] = field(default_factory=dict)
     """The liveness checks that a first look has left unfinished, which later ones continue."""
     simulation: Callable[[Model, Eventuality, int, Mapping[str, int]], StuckSearch] | None = None
     """What begins a search in the spec's generated code, given a seed and the fixed sizes."""
-
-    @property
-    def has_violation(self) -> bool:
-        """Whether a claim is known to be false."""
-        led_to = (isinstance(result.verdict, Reachable) for result in self.scenarios)
-        return bool(self.executions or self.lassos) or any(led_to)
 
 
 @dataclass(frozen=True, slots=True)

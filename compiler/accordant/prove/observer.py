@@ -11,13 +11,6 @@ type Progress = Callable[[int, int, str], None]
 """Called with how much is done, of how much, and a description of the current work."""
 
 
-class Exhausted(NamedTuple):
-    """Inference has no candidates left for some `claims`. The search has so many more `seconds`."""
-
-    claims: frozenset[str]
-    seconds: float
-
-
 class StillOpen(NamedTuple):
     """The solver begins its longest attempts at a `part` of an `obligation`."""
 
@@ -26,7 +19,7 @@ class StillOpen(NamedTuple):
     part: OpenPart
 
 
-type News = Exhausted | StillOpen | str
+type News = StillOpen | str
 
 
 def _ignore(*news: object) -> None:
@@ -41,13 +34,13 @@ class Observer:
     verdict: Callable[[Result], None] = _ignore
     """Gets each verdict as soon as it is final, in the order of the report."""
     early: Callable[[Result], None] = _ignore
-    """Gets verdicts ahead of their turn, such as known violations, proofs before any search, and
-    those to which inference may still add."""
+    """Gets verdicts ahead of their turn, such as proofs beside the search for a bug, and those
+    to which inference may still add."""
     step: Callable[[Model, ObligationResult], None] = _ignore
     """Gets a counterexample to induction while the search for a proof continues, and later ones
     that satisfy more lemmas."""
     announce: Callable[[News], None] = _ignore
-    """Gets a note on the work that follows, such as the long search after inference."""
+    """Gets a note on the work that follows, such as the solver's longest attempts."""
 
     def without_verdicts(self) -> Observer:
         """Return the observer for a verification whose verdicts are not those of the report."""

@@ -40,15 +40,14 @@ class VerifyOptions:
 
     search: bool = True
     """Whether to search for counterexamples to failed claims."""
-    searches_before_lemmas: bool = False
-    """Whether the short searches before derivation and inference run even without `search`."""
+    searches_if_unproved: bool = False
+    """Whether the search before inference runs even without `search`."""
     stops_at_bugs: bool = True
-    """Whether a shallow bug is looked for first, and ends the work on the other claims."""
+    """Whether the search comes first, and a violation ends the work on the other claims."""
     search_seconds: float = 60.0
     counterexample_seconds: float = 10.0
-    endless: bool = False
-    """Whether the search beside inference may use all of inference's time, if that is more than
-    `search_seconds`, and continue with ever larger instances."""
+    is_search_given: bool = False
+    """Whether the search for a bug takes all of `search_seconds`, however small the spec is."""
 
     instances: bool = True
     """Whether to decide scenarios, `possible` and `eventually`, which small instances do. Without

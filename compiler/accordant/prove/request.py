@@ -58,8 +58,7 @@ class Stopping:
     patience: float = inf
     """Once the failed goals have used so much work, the fourth pass ends."""
     first_failure: bool = False
-    """Once the failed goals have used the `spare` work, no other is asked."""
-    spare: float = 0.0
+    """Once a goal has failed, no other is asked."""
     fails_once: bool = False
     """Once a goal has failed, the others of its property are not asked."""
     is_ended: Callable[[], bool] = lambda: False

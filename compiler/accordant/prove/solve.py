@@ -29,7 +29,7 @@ from accordant_common.workers.local import Processes
 from accordant_common.workers.pool import Job, Lost, Piece
 
 from accordant.cache import RunCache
-from accordant.deadline import Deadline, meter
+from accordant.deadline import Deadline
 from accordant.prove.cache_keys import Seals
 from accordant.prove.goals import Goal
 from accordant.prove.obligations import Obligations, total_digest
@@ -153,10 +153,9 @@ def solve(
     stopping = stopping or Stopping()
     run = _Run(work, resources, strategy, stopping)
     goals = sorted(work.goals, key=lambda goal: goal.obligation.key not in strategy.first)
-    spare = stopping.spare
     answers: dict[Goal, Answer] = {}
     with closing(run.answers(goals, strategy.light)) as found:
-        for answer, spent in found:
+        for answer in found:
             answers[answer.goal] = answer
             if on_result is not None:
                 on_result(answer)
@@ -165,16 +164,14 @@ def solve(
                 strategy.policy.refund(answer.obligation.key)
             else:
                 run.open.add(answer.obligation.name)
-                spare -= spent
                 if stopping.fails_once:
                     run.given_up.add(answer.obligation.name)
-                if (stopping.first_failure and spare <= 0) or stopping.is_ended():
+                if stopping.first_failure or stopping.is_ended():
                     break
     return [answers.get(goal) or Answer(goal, NOT_ASKED, (), 0.0) for goal in work.goals]
 
 
-type _Answers = Generator[tuple[Answer, float]]
-"""Answers as they come, each with the work that it took."""
+type _Answers = Generator[Answer]
 
 
 class _Run:
@@ -216,15 +213,14 @@ class _Run:
         unknown: list[Goal] = []
         for goal in goals:
             if answer := light and self._from_cache(goal):
-                yield answer, 0.0
+                yield answer
             else:
                 unknown.append(goal)
         hard: list[Goal] = []
         for goal in filter(self._is_wanted, unknown):
-            begun = meter().done
             answer = self._lightly(goal) if light and self._effort not in _CONTINUED else None
             if answer := answer or self._without_solver(goal):
-                yield answer, meter().done - begun
+                yield answer
             else:
                 hard.append(goal)
         if hard:
@@ -305,11 +301,11 @@ class _Run:
                     if finding.status != "unsat":
                         self._patience -= finding.work
                     seconds = finding.seconds + postponed.pop(turn.goal, 0.0)
-                    yield self._answer(turn.goal, finding, seconds), finding.work
+                    yield self._answer(turn.goal, finding, seconds)
         for goal in filter(self._is_wanted, postponed):
-            yield Answer(goal, POSTPONED, (), postponed[goal]), 0.0
+            yield Answer(goal, POSTPONED, (), postponed[goal])
         for goal in self._left_out:
-            yield Answer(goal, LEFT_FOR_LATER, (), 0.0), 0.0
+            yield Answer(goal, LEFT_FOR_LATER, (), 0.0)
 
     def _deepens(self, turn: _Turn, finding: Finding) -> bool:
         """Whether a long turn of a quick round is followed by the `deep` effort."""

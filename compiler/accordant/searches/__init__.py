@@ -10,6 +10,7 @@ lazy from accordant.modelcheck.bmc.symbolic_clocks import round_clocks
 lazy from accordant.modelcheck.bmc.symbolic_search import BeyondLimits
 lazy from accordant.modelcheck.bmc.symbolic_unrolling import SymbolicUnrolling, with_free_parameters
 lazy from accordant.modelcheck.bmc.transition import State, Transition
+lazy from accordant.modelcheck.bug_search import Search
 lazy from accordant.modelcheck.confirm import confirm, confirm_initial, confirm_step
 lazy from accordant.modelcheck.instances.enumeration import (
     induction_scopes,
@@ -25,7 +26,6 @@ lazy from accordant.modelcheck.instances.scope import (
 )
 lazy from accordant.modelcheck.liveness.instances import Survey
 lazy from accordant.modelcheck.novelty.search import NoveltySearch
-lazy from accordant.modelcheck.portfolio import Search
 lazy from accordant.modelcheck.replay import ReplayError, is_initial, take
 
 __all__ = [

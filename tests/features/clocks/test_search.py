@@ -3,7 +3,9 @@
 import pytest
 from accordant.model.clocks import NANOSECONDS
 from accordant.model.system import Ticked
-from accordant.modelcheck.portfolio import Search
+from accordant.modelcheck.bug_search import Search
+from accordant.modelcheck.explicit.exhaustive import ExploreOptions, look
+from accordant.modelcheck.instances.enumeration import growing_scopes
 from accordant.modelcheck.replay import is_initial, violations
 
 from tests.compiling import model_of
@@ -57,7 +59,8 @@ def test_long_executions_are_found_with_zones(name, old, new, steps):
     model = variant(name, old, new).model
     asserted = [assertion.name for action in model.actions for assertion in action.assertions]
     (name,) = asserted or [claim.name for claim in model.properties]
-    found = Search(model).sweep.violation(name, 300)
+    options = ExploreOptions(claims=[name])
+    found = next(filter(None, (look(model, s, options, None).found for s in growing_scopes(model))))
     assert is_initial(model, found.trace.states[0])
     assert found.name in violations(model, found.trace)
     assert len(found.trace.steps) == steps

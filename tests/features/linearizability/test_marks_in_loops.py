@@ -5,7 +5,7 @@ import pytest
 from accordant.diagnostics import SpecError
 from accordant.finite.steps import successors
 from accordant.interpreter import Machine
-from accordant.modelcheck.portfolio import Search
+from accordant.modelcheck.bug_search import Search
 from accordant.pipeline.checks.interpreted import replay, spec_of
 from accordant.verdict import Reachable
 

@@ -12,8 +12,8 @@ from accordant.finite.steps.successors import machine
 from accordant.interpreter import Machine, Spec, search
 from accordant.model.clocks import NANOSECONDS
 from accordant.model.system import Crashed, Requested, Ticked
+from accordant.modelcheck.bug_search import Search
 from accordant.modelcheck.explicit.starts import begin
-from accordant.modelcheck.portfolio import Search
 from accordant.pipeline.export import to_tla
 from accordant.upgrade.composition import compose
 from accordant.upgrade.result import Incompatible

@@ -40,10 +40,6 @@ from accordant.verdict import (
 _LONGER, _LEAST_SECONDS = 4, 300
 """After a timeout, the next run gets so many times the time, and at least the default."""
 
-_SEARCH_TOO = (
-    "No instance of a useful size was searched completely, so a claim may simply be false. "
-    "To look for a bug, run:"
-)
 
 _OUTLINES = "See `accordant guide prove-a-service`."
 
@@ -129,9 +125,8 @@ def failure_of(report: Report, path: str) -> Failure | None:
         advice, command, options = _FACT_FOUND, "verify", list[str]()
     else:
         first = _what_to_write(report, chosen, nodes)
-        last, command, *options = _what_to_run(report, chosen, search)
-        is_unsaid = _is_late(report, chosen) and last != _SEARCH_TOO
-        unsearched = _unsearched(report, search) if is_unsaid else ""
+        last, command, *options = _what_to_run(report, chosen)
+        unsearched = _unsearched(report, search) if _is_late(report, chosen) else ""
         spellings = (*report.inferred.spellings, _other_spelling(report, chosen))
         has_step = chosen is not None and isinstance(chosen.verdict, Refuted)
         rounds = _ROUNDS * (has_step and not report.not_tried and "--quick" not in options)
@@ -164,21 +159,6 @@ def _unsearched(report: Report, search: NotReached | None) -> str:
     if (deep := max(bounds, key=lambda bound: bound.steps, default=None)) is None:
         return "There was no search for a bug in long executions."
     return f"The search for a bug never ran {a_few(deep.unreached)}." if deep.unreached else ""
-
-
-def _lacks_invariant(report: Report, chosen: ObligationResult) -> bool:
-    """Whether the advice asks for an invariant, which cannot help if a claim is false."""
-    if not isinstance(chosen.verdict, Refuted):
-        return "inference" not in report.not_tried  # after `--quick`, it asks for a full run
-    return chosen.verdict.counterexample.real and chosen.obligation.kind != "initial"
-
-
-def _further_search(report: Report) -> tuple[str, ...]:
-    """Return a command and its options that give the search for a bug more than this run has."""
-    if "inference" in report.not_tried:
-        return ("verify",)
-    minutes = math.ceil(report.seconds / 60)
-    return ("explore", "--timeout", str(60 * minutes)) if minutes > 1 else ("explore",)
 
 
 def _priority(
@@ -224,12 +204,7 @@ def _search(report: Report) -> tuple[NotReached | None, tuple[str, ...]]:
         for result in sorted(results_of(report), key=lambda r: r.property.kind == "invariant")
         if isinstance(result.execution, NotReached)
     }
-    if not searches:
-        return None, ()
-    first = max(searches.values(), key=lambda search: bool(search.complete))
-    sizes = {instance.sizes for instance in first.complete}
-    covered = (n for n, one in searches.items() if sizes <= {i.sizes for i in one.complete})
-    return first, tuple(covered)
+    return next(iter(searches.values()), None), tuple(searches)
 
 
 def _is_understood(result: ObligationResult) -> bool:
@@ -295,9 +270,7 @@ def _line_for(report: Report, chosen: ObligationResult, nodes: Mapping[str, Node
     return " ".join(filter(None, sentences))
 
 
-def _what_to_run(
-    report: Report, chosen: ObligationResult | None, search: NotReached | None
-) -> tuple[str, ...]:
+def _what_to_run(report: Report, chosen: ObligationResult | None) -> tuple[str, ...]:
     """Return the last sentence of the advice, then the name and the options of its command."""
     inferred, has_tasks = report.inferred, bool(report.model.tasks)
     is_quick = "inference" in report.not_tried
@@ -308,9 +281,6 @@ def _what_to_run(
         return "Then run:", "verify"
     if chosen is None or has_cause(chosen.verdict, Cause.TIME):
         return _more_time(report, "Time ran out, and no claim is known to fail.")
-    # A service's instances are rarely exhausted, so its author would never get beyond this advice.
-    if search is not None and search.shallow and not has_tasks and _lacks_invariant(report, chosen):
-        return _SEARCH_TOO, *_further_search(report)
     # `--only` infers nothing, and knows only the spec's own names.
     name = chosen.obligation.name
     named = not inferred.reason and any(r.property.name == name for r in results_of(report))

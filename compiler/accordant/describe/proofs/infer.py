@@ -9,13 +9,9 @@ from accordant.document.proofs import Inference, Lemma
 from accordant.frontend import Compiled
 from accordant.prove.lemmas.declaration import claims, text_of
 from accordant.report.text.infer import notes
-from accordant.report.text.layout import wrapped
 from accordant.verdict import Proved, Report
 lazy from accordant.describe.counterexamples.executions import counterexample_text
 lazy from accordant.inference.find import Found
-
-_LISTED = 5
-"""More names than so many only hide the sentence that they stand in."""
 
 
 def inference(one: Compiled, found: Found, failed: Report | None) -> Inference:
@@ -41,9 +37,7 @@ def explained(one: Compiled, report: Report) -> Report:
     A claim that the report has proved gets no advice, even if the attempt has not proved it again.
     """
     inferred = report.inferred
-    if inferred.is_postponed:
-        inferred = replace(inferred, notes=(*inferred.notes, *_postponed_notes(report)))
-    elif (attempt := inferred.attempt) is not None:
+    if (attempt := inferred.attempt) is not None:
         failing = {result.property.name for result in attempt.properties if result.fails}
         failing -= {r.property.name for r in report.properties if r.status == "proved"}
         open_ = (r.obligation for r in attempt.obligations if not isinstance(r.verdict, Proved))
@@ -59,20 +53,6 @@ def explained(one: Compiled, report: Report) -> Report:
 def unfinished_notes(one: Compiled, found: Found) -> tuple[str, ...]:
     """Return, in lines, why a search did not complete a proof."""
     return tuple(notes(found.reason, "", _state(one, found)))
-
-
-def _postponed_notes(report: Report) -> tuple[str, ...]:
-    """Return why the open claims of a refuted spec have no inferred invariants."""
-    names = [result.property.name for result in report.properties if result.status == "unknown"]
-    names = [name for name in names if name not in report.inferred.derived]
-    if not names:
-        return ()
-    listed = ", ".join(names) if len(names) <= _LISTED else "the open claims"
-    text = (
-        f"The searches stop when a claim is refuted, so {listed} may be true or false. Fix what is "
-        f"refuted and verify again, or look for another bug now, as with `--only {names[0]}`."
-    )
-    return tuple(wrapped(text, 96))
 
 
 def _state(one: Compiled, found: Found) -> str | None:

@@ -2,7 +2,7 @@
 
 from collections.abc import Callable
 
-from accordant.prove.observer import Exhausted, News, StillOpen
+from accordant.prove.observer import News
 lazy from accordant.describe.proofs.next_line import early_note
 
 
@@ -12,12 +12,4 @@ def in_words(warn: Callable[[str], None]) -> Callable[[News], None]:
 
 
 def _note(news: News) -> str:
-    match news:
-        case Exhausted(claims, seconds):
-            return (
-                f"note: inference has run out of candidates for {', '.join(sorted(claims))}. Only "
-                f"the search for a bug goes on, for up to {seconds:.0f} s; `--search` shortens it."
-            )
-        case StillOpen(model, obligation, part):
-            return early_note(model, obligation, part)
-    return news
+    return news if isinstance(news, str) else early_note(*news)

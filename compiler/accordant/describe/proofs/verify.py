@@ -338,9 +338,7 @@ def _relevant(model: Model, result: ObligationResult, text: str) -> doc.Relevant
 def _searched(search: object) -> doc.Searched | None:
     if not isinstance(search, NotReached):
         return None
-    return doc.Searched(
-        _explored(search.complete), _skipped(search.partial), common.deep(search.deep)
-    )
+    return doc.Searched([], [], common.deep(search.deep))
 
 
 def _explored(instances: Iterable[Explored]) -> list[doc.Explored]:
@@ -395,6 +393,7 @@ def _property(model: Model, result: PropertyResult) -> doc.Property:
         notes=list(_needs(model, found)) if isinstance(found, Reachable) and model.calls else [],
         witness=_witness(model, found),
         warnings=[f"its premise about {subject} never holds" for subject in result.unmet],
+        cause="not_checked" if result.cause is Cause.NOT_CHECKED else None,
     )
 
 

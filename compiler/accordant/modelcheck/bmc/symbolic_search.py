@@ -22,7 +22,7 @@ from msgspec.structs import replace
 from accordant.deadline import Deadline, OutOfTime, allowance, time_left
 from accordant.finite.domains.integers import has_computed_values
 from accordant.model.sorts import IntegerSort
-from accordant.model.system import Model, Ticked
+from accordant.model.system import Model
 from accordant.modelcheck.bmc.sat import Literal
 from accordant.modelcheck.bmc.symbolic_clocks import round_clocks
 from accordant.modelcheck.bmc.symbolic_unrolling import (
@@ -83,11 +83,6 @@ class SymbolicSearch:
         found = _deepen(self._turns(), attempt, self._clear.setdefault(name, {}), deadline, 2)
         return None if found is None else self._shortest(found[0], name, found[1], deadline)
 
-    def is_complete(self, name: str | None) -> bool:
-        """Whether the search for a violation has reached its bounds in every instance."""
-        clear = self._clear.get(name, {})
-        return all(depth <= clear.get(scope, -1) for scope, depth in self._turns())
-
     def enabled(self, names: set[str], deadline: Deadline) -> tuple[set[str], str]:
         """Look for steps of some actions. Return the actions seen, and in words how far it went."""
         missing, reached = set(names), dict[Scope, int]()
@@ -116,28 +111,6 @@ class SymbolicSearch:
         if not found and unrolling.circuit.limits:
             raise BeyondLimits(self._values([unrolling]))
         return found
-
-    def simplified(self, name: str | None, scope: Scope, trace: Trace) -> Reachable:
-        """Return a violation by a subsequence of a trace's actions, with round clock values.
-
-        It is the trace itself if the solver finds no other with its work.
-        """
-        with suppress(OutOfTime):
-            limit = allowance(2 * _SIMPLER_WORK)
-            scope = with_free_parameters(self._model, scope)
-            unrolling = SymbolicUnrolling(self._model, scope, True, limit)
-            layers = unrolling.follow(step.action for step in trace.steps)
-            kept = [broken(unrolling, layers, name)]
-            if unrolling.circuit.solve(kept, limit):
-                ticks = [isinstance(step.action.trigger, Ticked) for step in trace.steps]
-                order = sorted(range(len(layers)), key=lambda number: not ticks[number])
-                within: str | None = None
-                with suppress(OutOfTime):
-                    unrolling.circuit.prefer(kept, [-layers[i].active for i in order], limit)
-                    within = "no single step can be removed"
-                return self._finished(unrolling, layers, kept, name, within)
-        names = (found for found in violations(self._model, trace) if name in (None, found))
-        return self._reachable(min(names), scope, trace, f"with {scope.describe(self._model)}")
 
     def describe(self, name: str | None) -> str:
         """Return in words how far the search for a violation has gone; empty if nowhere."""

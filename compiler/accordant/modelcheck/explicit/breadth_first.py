@@ -86,8 +86,6 @@ class Visit(ABC):
         self.claims = claims
         self.unsure: dict[str, int] = {}
         self._ignored: Collection[str] = ()
-        self._reported: Collection[str] = ()
-        self._terminal: frozenset[str] | set[str] = frozenset()
         self._priority = priority or HandlerPriority(model)
         self.deadline, self.work = Deadline(None), 0.0
 
@@ -107,16 +105,6 @@ class Visit(ABC):
         """Continue without checking some claims."""
         self._ignored = {*self._ignored, *claims}
         self._forget()
-
-    def pass_by(self, claims: Collection[str]) -> None:
-        """Continue for the other claims after some were violated.
-
-        A state that violates a safety property is not expanded, since later violations would only
-        follow from that one. This applies from the first call on, even one without claims.
-        """
-        self._terminal = {p.name for p in self.model.properties if p.kind == "safety"}
-        self._reported = {*self._reported, *self._terminal.intersection(claims)}
-        self.ignore(set(claims) - self._terminal)
 
     def _found(self) -> tuple[Broken, ...]:
         """Return the claims that are broken where no instance ends, with their executions."""
@@ -273,7 +261,7 @@ class NativeVisit(Visit):
         return self.work >= (_EARLY if grows else _QUICK)
 
     def _forget(self) -> None:
-        self.engine.resume(self._ignored, self._reported, self._terminal)
+        self.engine.resume(self._ignored)
 
     def _executions(self) -> Iterator[tuple[str, list[Step]]]:
         for hit in self.engine.hits:
@@ -390,7 +378,7 @@ class EvaluatedVisit(Visit):
         self._ran: set[str] = set()
         self._next = self._next_free = 0
         self._broken: list[tuple[str, list[Step]]] = []
-        self._dropped = self._limited = False
+        self._limited = False
         self._add(Node(start, ticks=ticks))
 
     @property
@@ -401,7 +389,7 @@ class EvaluatedVisit(Visit):
         level = self._depths.count(depth)
         waiting = self._depths.count(depth + 1)
         counts = (count, self._steps, depth, level, waiting, 0, 0, count)
-        return Progress(*counts, dropped=self._dropped, limited=self._limited)
+        return Progress(*counts, limited=self._limited)
 
     def handlers_run(self) -> frozenset[str]:
         """See `Visit`."""
@@ -438,9 +426,7 @@ class EvaluatedVisit(Visit):
                 self._broken.append((name, [*node.trace().steps]))
 
     def _asked(self, name: str) -> bool:
-        return name not in (*self._ignored, *self._reported) and (
-            self.claims is None or name in self.claims
-        )
+        return name not in self._ignored and (self.claims is None or name in self.claims)
 
     def _spend(self, work: float) -> None:
         self.work += work
@@ -458,7 +444,7 @@ class EvaluatedVisit(Visit):
             try:
                 for child in self._free_children(node) if free else self._children(node):
                     self._steps += 1
-                    if self._is_full():
+                    if len(self.nodes) > self._most or self._steps > _EACH * self._most:
                         return Stop.LIMIT
                     if self._fits(child):
                         self._add(child)
@@ -472,16 +458,10 @@ class EvaluatedVisit(Visit):
             self._next += not free
         return Stop.BROKEN if self._broken else Stop.DONE
 
-    def _is_full(self) -> bool:
-        return len(self.nodes) > self._most or self._steps > _EACH * self._most
-
     def _free_children(self, node: Node) -> Iterable[Node]:
         return ()
 
     def _children(self, node: Node) -> Iterator[Node]:
-        if any(not machine(self.model).properties[name](node.state) for name in self._terminal):
-            self._dropped = True
-            return
         for action in self.model.actions:
             ticks = node.ticks
             if ticks is not None and isinstance(action.trigger, Ticked):

@@ -10,22 +10,19 @@ from itertools import combinations_with_replacement, islice, product
 from operator import mul
 from typing import Final
 
-from accordant.finite.domains.integers import counter_literals, integer_range
+from accordant.finite.domains.integers import counter_literals
 from accordant.finite.domains.links import burst
 from accordant.finite.domains.quorums import quorum_number
 from accordant.model.sorts import OpaqueSort, RoleSort
 from accordant.model.system import Linearizability, Model, QuorumLayout
 from accordant.model.thresholds import quantities
-from accordant.modelcheck.instances.needs import Needs, claim_needs, least_quorum, value_quorums
+from accordant.modelcheck.instances.needs import Needs, least_quorum, value_quorums
 from accordant.modelcheck.instances.needs import meets as meets_needs
 from accordant.modelcheck.instances.scope import (
-    TICKS,
     Scope,
     Sizes,
     counted_roles,
-    drawn_sorts,
     faults,
-    has_several_nodes,
     is_single,
     meets,
     sized_sorts,
@@ -59,8 +56,6 @@ equal delayed calls."""
 LIVENESS_CAPACITY: Final = 2
 """The capacity of links for liveness. A required instance with a full link is rerun with more."""
 
-_CAPACITIES: Final = range(3, 13)
-"""The usual instances can exceed a smaller capacity, and random walks rarely fill a larger one."""
 
 _MOST_VALUES, _MOST_SETS = 16, 1024
 """A type that a quorum counts is not enlarged beyond these: each of its quorums is listed."""
@@ -82,22 +77,22 @@ def _named(model: Model, sizes: Sizes, given: Mapping[str, int]) -> _Named:
     return tuple(sizes.by_name(model, given).items())
 
 
-def _enlarged(model: Model, sizes: _Named, needs: Needs, parameters: _Named = ()) -> _Named:
+def enlarged(model: Model, sizes: _Named, needs: Needs, parameters: _Named = ()) -> _Named:
     """Return sizes that meet the `needs`, except those that give too many quorums of values."""
     wanted = {name: max(n, needs.get(name, n)) for name, n in sizes}
     counted = (q for q in model.quorums if q.met is not None and q.of.name in needs.keys() & wanted)
-    beyond = {q.of.name for q in counted if not _can_list(q, wanted, dict(parameters))}
+    beyond = {q.of.name for q in counted if not can_list(q, wanted, dict(parameters))}
     return tuple((name, n if name in beyond else wanted[name]) for name, n in sizes)
 
 
-def _can_list(quorum: QuorumLayout, sizes: Mapping[str, int], known: Mapping[str, int]) -> bool:
+def can_list(quorum: QuorumLayout, sizes: Mapping[str, int], known: Mapping[str, int]) -> bool:
     """Whether a search can afford the sets of a quorum. Parameters not `known` may be anything."""
     size = sizes[quorum.of.name]
     if size > _MOST_VALUES:
         return False
     named = {one.name for one in quantities(quorum.threshold) if one.kind == "parameter"}
     sets = quorum_number(quorum, sizes, known) if named <= known.keys() else 2**size
-    return sets <= _MOST_SETS
+    return (sets if quorum.base is None else 3**size) <= _MOST_SETS
 
 
 # --- safety ------------------------------------------------------------------------------------
@@ -131,55 +126,10 @@ def search_scopes(model: Model, needs: Iterable[Needs] = ()) -> Iterator[tuple[i
     usual = planned.copy()
     for need in needs:
         if not any(meets_needs(Scope(own), need) for _, own in planned):
-            planned += [(rank, _enlarged(model, own, need)) for rank, own in usual]
+            planned += [(rank, enlarged(model, own, need)) for rank, own in usual]
     for rank, own in sorted(planned, key=lambda plan: plan[0]):
         for scope in with_parameters(model, own):
             yield rank, scope
-
-
-def novelty_scopes(
-    model: Model, needs: Sequence[Needs] = (), given: Mapping[str, int] = {}
-) -> Iterator[Scope]:
-    """Yield the instances of novelty search, with the `given` sizes. Earlier ones get more work.
-
-    Steps interact more often among few nodes and keys, but some bugs need a third one. One node can
-    run many tasks, so with tasks the keys grow first. The search itself adds ordered values.
-    """
-    voters = voters_of(model) & LEAST.by_name(model).keys()
-    most = {name: max(need.get(name, 1) for need in needs) for need in needs for name in need}
-    most = {name: size for name, size in most.items() if name not in given}
-    most |= {name: n + 2 for name, n in counter_literals(model).items() if name not in given}
-    keys = {d.sort.name for d in model.sorts_of(OpaqueSort)}
-    further = {name: n + (n > 1 and name in keys) for name, n in most.items()}
-    plans = [(3, 2, 2), (2, 2, 2), (3, 3, 2), (4, 2, 2), (3, 3, 3), (1, 2, 2)]
-    if model.tasks:
-        plans = [(3, 1, 2), (3, 2, 1), (3, 1, 1), (3, 3, 1), (2, 2, 2), (3, 1, 3), (3, 3, 3)]
-    sized = [(plan, most) for plan in plans]
-    sized.insert(2 if model.tasks else 4, ((3, 1, 1) if model.tasks else plans[0], further))
-    found: dict[Scope, None] = {}
-    for (voting, others, values), least in sized:
-        fixed = {name: voting for name in voters if not is_single(model, name)} | {**given}
-        sizes = Sizes(others, values, 6, 3, link=max(2, burst(model)), fresh=8, call=2)
-        named = _enlarged(model, _named(model, sizes, fixed), least)
-        found |= dict.fromkeys(with_parameters(model, named, given=given))
-    yield from found
-
-
-def capacity_scopes(model: Model, scope: Scope, given: Container[str] = ()) -> Iterator[Scope]:
-    """Yield variants of an instance that have enough opaque values to exceed a capacity.
-
-    Any small constant may be one, such as a number of seats. Only one type grows at a time, so that
-    steps still meet on the other keys. Fresh values are taken in order, so they can always grow.
-    """
-    limits = [n for n in integer_range(model, dict(scope.parameters), 0) if n in _CAPACITIES]
-    if not limits:
-        return
-    sorts = [d.sort for d in model.sorts_of(OpaqueSort) if d.sort != model.call_sort]
-    free, drawn = [sort for sort in sorts if sort.name not in given], drawn_sorts(model)
-    for keys in [[sort] for sort in free if sort not in drawn] or [[]]:
-        needs = {sort.name: max(limits) + 2 for sort in free if sort in drawn or sort in keys}
-        if (sizes := _enlarged(model, scope.sizes, needs)) != scope.sizes:
-            yield Scope(sizes, scope.parameters, scope.free_quorums)
 
 
 def quorum_scopes(
@@ -196,7 +146,7 @@ def quorum_scopes(
             needs = {
                 name: times * n + more for name, n in some if times * n + more > GREATEST.opaque
             }
-            if (sizes := _enlarged(model, scope.sizes, needs, scope.parameters)) != scope.sizes:
+            if (sizes := enlarged(model, scope.sizes, needs, scope.parameters)) != scope.sizes:
                 yield Scope(sizes, scope.parameters)
 
 
@@ -209,7 +159,7 @@ def run_scope(model: Model, needs: Sequence[Needs], given: Mapping[str, int] = {
     most = {name: max(need.get(name, 1) for need in needs) for need in needs for name in need}
     fixed = {name: 3 for name in voters if not is_single(model, name)} | {**given}
     sizes = Sizes(2, 1 if model.tasks else 2, 6, 3, link=max(2, burst(model)), fresh=8, call=2)
-    named = _enlarged(model, _named(model, sizes, fixed), {n: most[n] for n in most.keys() - given})
+    named = enlarged(model, _named(model, sizes, fixed), {n: most[n] for n in most.keys() - given})
     return next(with_parameters(model, named, given=given), None)
 
 
@@ -223,44 +173,6 @@ def with_fewer_voters(model: Model, scope: Scope) -> Iterator[Scope]:
         sizes = ((n, min(size, voting) if n in voters else size) for n, size in scope.sizes)
         yield from with_parameters(model, tuple(sizes))
     yield scope
-
-
-def sweep_scopes(model: Model, scopes: Sequence[Scope]) -> Iterator[Scope]:
-    """Yield the instances of a search, and some whose counters end soon.
-
-    What goes wrong with many ballots or terms mostly does so in a short log. If more than timers
-    depends on time, each instance has one, two and three ticks. Links are short, since each place
-    multiplies the states.
-    """
-    if model.positions is not None:
-        scopes = [scope.resized(model.positions.name, max(2, burst(model))) for scope in scopes]
-    if untimed(model, claims(model)) is None:
-        ticked = product((1, 2, 3), scopes)
-        scopes = [Scope((*scope.sizes, (TICKS, n)), scope.parameters) for n, scope in ticked]
-    found = dict.fromkeys((*_with_fewest_values(model, scopes), *scopes))
-    counters = [sort.name for sort in model.counters]
-    ordered = [sort.name for sort in model.orders if sort not in (*model.counters, model.positions)]
-    for scope in scopes if counters and ordered else ():
-        resized = scope
-        for name in (*counters, *ordered):
-            resized = resized.resized(name, 2 if name in counters else 4)
-        found.setdefault(resized)
-    yield from found
-
-
-def _with_fewest_values(model: Model, scopes: Sequence[Scope]) -> Iterator[Scope]:
-    """Yield the first instance with several nodes, with as few opaque values as the claims need.
-
-    It is the one that is most likely to be finished, among those in which nodes can conflict.
-    """
-    invariants = {claim.name for claim in model.properties if claim.kind == "invariant"}
-    needs = [own for name, own in claim_needs(model).items() if name not in invariants]
-    opaque = {d.sort for d in model.sorts_of(OpaqueSort)} - drawn_sorts(model).keys()
-    fewest = {s.name: max((own.get(s.name, 1) for own in needs), default=1) for s in opaque}
-    for scope in islice((one for one in scopes if has_several_nodes(model, one)), 1):
-        sizes = tuple((name, min(size, fewest.get(name, size))) for name, size in scope.sizes)
-        if sizes != scope.sizes:
-            yield from islice(with_parameters(model, sizes, given=dict(scope.parameters)), 1)
 
 
 def growing_scopes(
@@ -278,13 +190,13 @@ def growing_scopes(
     for kind, low, high in zip(Sizes._fields, LEAST, GREATEST, strict=True):
         # Numbers that `needs` makes alike count as one, or else their kind would grow late.
         grown = {n: LEAST._replace(**{kind: n}) for n in range(low, high + 1)}
-        named = {n: _enlarged(model, _named(model, one, given), needs) for n, one in grown.items()}
+        named = {n: enlarged(model, _named(model, one, given), needs) for n, one in grown.items()}
         ranges.append(range(max(n for n in named if named[n] == named[low]), high + 1))
     quorums, yielded = value_quorums(model), set[Scope]()
     tried = set[_Named]()
     # There can be 100,000, so name them lazily.
     for numbers in sorted(product(*ranges), key=lambda row: sum(map(mul, row, _LATENESS))):
-        chosen = _enlarged(model, _named(model, Sizes(*numbers), given), needs)
+        chosen = enlarged(model, _named(model, Sizes(*numbers), given), needs)
         if chosen not in tried:
             tried.add(chosen)
             for scope in varied(model, chosen, given):
@@ -327,7 +239,7 @@ def uneven_scopes(model: Model, needs: Needs, free_quorums: bool) -> Iterator[Sc
     grown = (c for n in range(3 * len(free)) for c in combinations_with_replacement(free, n))
     plans += ({name: 1 + some.count(name) for name in free} for some in islice(grown, _UNEVEN))
     named = (tuple((name, min(4, plan.get(name, 1))) for name in names) for plan in plans)
-    for sizes in dict.fromkeys(_enlarged(model, one, needs) for one in named):
+    for sizes in dict.fromkeys(enlarged(model, one, needs) for one in named):
         yield from with_parameters(model, sizes, free_quorums)
 
 

@@ -1,9 +1,7 @@
 """How large an instance must be for a claim to fail in it.
 
-There are two sources. Three-valued evaluation of the formula gives lower bounds: `c = d` holds
-wherever the type has one value. A counterexample to induction says more, because it includes a
-step: an instance without one has no violation either, and the sizes of one that was found are a
-good place to start.
+Three-valued evaluation of the formula gives lower bounds: `c = d` holds wherever the type has one
+value. And an instance without a counterexample to induction has no violation either.
 """
 
 from collections.abc import Collection, Hashable, Iterable, Iterator, Mapping, Sequence
@@ -36,7 +34,6 @@ from accordant.model.term import (
     symbols_of,
 )
 from accordant.modelcheck.instances.scope import Scope
-from accordant.verdict import ObligationResult, Refuted
 lazy from accordant.modelcheck.bmc.transition import State, Transition
 
 type Needs = Mapping[str, int]
@@ -95,17 +92,6 @@ def least_quorum(quorum: QuorumLayout, scope: Scope) -> int | None:
 def meets(scope: Scope, needs: Needs) -> bool:
     """Whether an instance has at least these sizes."""
     return all(size >= needs[name] for name, size in scope.sizes if name in needs)
-
-
-def counterexample_sizes(model: Model, results: Iterable[ObligationResult]) -> tuple[Needs, ...]:
-    """Return the different sizes of the counterexamples to induction among `results`."""
-    found: list[Needs] = []
-    for result in results:
-        if isinstance(result.verdict, Refuted):
-            carriers = result.verdict.counterexample.before.carriers
-            sizes = {s.name: n for s in _growing(model) if (n := len(carriers.get(s, ()))) > 1}
-            found += [sizes] * (sizes not in found)
-    return tuple(found)
 
 
 def is_inductive(

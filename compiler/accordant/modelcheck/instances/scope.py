@@ -349,7 +349,7 @@ def with_parameters(
             yield candidate
         return
     most = max((size for _, size in sizes), default=1)
-    integers = _integer_parameters(model)
+    integers = integer_parameters(model)
     fixed = {a.parameter: given[a.parameter] for a in model.assumptions if a.parameter in given}
     assumed = list(_assumed(model, sizes, range(most, -1, -1), fixed))
     greater: Sequence[int] = range(_GREATEST + 1)
@@ -368,7 +368,8 @@ def with_parameters(
             yield candidate
 
 
-def _integer_parameters(model: Model) -> set[str]:
+def integer_parameters(model: Model) -> set[str]:
+    """Return the names of the parameters that are used as integers."""
     return {s.declared for d in model.sorts_of(IntegerSort) for s in d.parameters}
 
 
@@ -381,7 +382,7 @@ def varied(
     One at a time, each also takes its third value, and those at and above the `thresholds`.
     """
     found = dict.fromkeys(with_parameters(model, sizes, given=given), True)
-    names = sorted(_integer_parameters(model) - given.keys()) if found else []
+    names = sorted(integer_parameters(model) - given.keys()) if found else []
 
     def scopes(values: Mapping[str, int]) -> list[Scope]:
         return list(with_parameters(model, sizes, given={**given, **values}))

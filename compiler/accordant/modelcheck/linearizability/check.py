@@ -32,6 +32,7 @@ from accordant.model.sorts import ListSort, RoleSort
 from accordant.model.system import GivenStep, Linearizability, Model, Property, Scenario
 from accordant.model.term import Symbol, symbols_of
 from accordant.modelcheck import LATE, MORE_TIME, RAISE_LIMITS
+from accordant.modelcheck.bug_search import Search, SearchOptions
 from accordant.modelcheck.code_parts import Branch, sensors
 from accordant.modelcheck.confirm import confirmed
 from accordant.modelcheck.explicit.breadth_first import EvaluatedVisit, NativeVisit, Visit
@@ -49,7 +50,6 @@ from accordant.modelcheck.linearizability.slots import (
     with_losses,
     with_slots,
 )
-from accordant.modelcheck.portfolio import Search, SearchOptions
 from accordant.modelcheck.replay import is_broken, replay
 from accordant.modelcheck.scenarios import check as scenarios
 from accordant.modelcheck.shortening import shortened
@@ -299,8 +299,8 @@ class _Survey:
         search = Search(derived, SearchOptions(seed=seed, sizes=self._sizes), [growing])
         obstacle = "that search has failed"
         with heuristic("the deep search"):
-            for found in search.deep_violations([self._claim.name], _DEEP_WORK):
-                return confirmed(derived, found)
+            if (found := search.find([self._claim.name], _DEEP_WORK)) is not None:
+                return confirmed(derived, search.shown(found))
             has_begun = search.novelty.steps > 0
             obstacle = "" if has_begun else "no larger instance could be searched"
         long, histories = LongHistories(self._model, self._claim, seed, self._sizes), None

@@ -19,12 +19,13 @@ from accordant_runtime.history.operation import Operation
 from msgspec.structs import replace
 
 from accordant.deadline import Deadline, allowance, spend
+from accordant.finite.domains.integers import counter_literals
 from accordant.finite.runs.histories import History, SequentialObject
 from accordant.finite.steps.successors import machine
 from accordant.finite.structure import Structure
 from accordant.heuristics import heuristic
 from accordant.model.system import Linearizability, Model
-from accordant.modelcheck.instances.enumeration import novelty_scopes
+from accordant.modelcheck.instances.drawn import Draws
 from accordant.modelcheck.instances.scope import Scope, drawn_sorts
 from accordant.modelcheck.instances.thresholds import beyond_thresholds
 from accordant.modelcheck.linearizability.slots import identifier_sorts
@@ -98,7 +99,8 @@ class LongHistories:
         model = self._model
         used = {*identifier_sorts(model, self._claim), *model.orders, *drawn_sorts(model)}
         needs = {sort.name: LONGEST + 1 for sort in used - {model.positions}}
-        for scope in novelty_scopes(model, [needs, beyond_thresholds(model)], self._sizes):
+        counted = {name: number + 2 for name, number in counter_literals(model).items()}
+        for scope in Draws(model, [needs, counted, beyond_thresholds(model)], self._sizes).small():
             if starts := initial_states(model, scope, deadline):
                 yield scope, starts
 

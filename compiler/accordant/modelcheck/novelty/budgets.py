@@ -1,4 +1,4 @@
-"""How much work the novelty search of a model gets, beside the exhaustive searches."""
+"""How much work `explore` gives to novelty search, beside its exhaustive searches."""
 
 from accordant.finite.domains.integers import has_computed_values
 from accordant.model.sorts import ListSort
@@ -14,12 +14,12 @@ def has_wide_states(model: Model) -> bool:
     return bool(model.tasks) or has_computed_values(model)
 
 
-def outgrows_instances(model: Model) -> bool:
+def _outgrows_instances(model: Model) -> bool:
     """Whether a model has lists, or times that matter. Small instances hide most of its bugs."""
     return bool(model.sorts_of(ListSort)) or untimed(model, claims(model)) is None
 
 
 def deep_work(model: Model) -> float:
     """Return the work of the first turn of a deep search."""
-    least = _LEAST_WORK * (2 if outgrows_instances(model) else 1)
+    least = _LEAST_WORK * (2 if _outgrows_instances(model) else 1)
     return min(_MOST_WORK, max(least, _PER_ACTION * len(model.actions)))

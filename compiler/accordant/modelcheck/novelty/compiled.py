@@ -20,6 +20,9 @@ _LIFE: Final = 4.0
 _ENOUGH: Final = 30_000
 """After so many steps, the moves that an instance has not taken count against it."""
 
+_MOST_INSTANCES: Final = 256
+"""As in search.c."""
+
 _MOST_SEEDS: Final = 8
 """Each takes up to about 300 MB."""
 
@@ -35,19 +38,26 @@ class Seed:
         self._unseen = dict(enumerate(names))
         self._end = _LIFE / UNIT
 
-    def prepare(self, instance: Instance, start: Structure, names: Collection[str]) -> int:
+    def prepare(
+        self, instance: Instance, start: Structure, names: Collection[str], is_alone: bool
+    ) -> int:
         """Return the id of the start of the next turn. Raises `TooLarge`."""
         library = self.library
+        if instance not in self.counts and len(self.counts) == _MOST_INSTANCES:
+            self.counts.clear()
+            self._end = -1.0
         if library.c.is_crowded() or library.c.work_done() > self._end:
             self._end = library.c.work_done() + _LIFE / UNIT
             library.restart()
         if instance not in self.counts:
             if not (counts := library.c.instance_at(len(self.counts))):
-                raise TooLarge("there are too many instances")
+                raise TooLarge("there is no memory for another instance")
             self.counts[instance] = counts.contents
-            counts.contents.is_first = instance.weight >= 1
+            counts.contents.is_first = instance.is_first
         for other, own in self.counts.items():
-            own.open = library.flags(other.open(names))
+            own.open = library.flags(
+                () if is_alone and other is not instance else other.open(names)
+            )
             own.work, own.steps, own.exhausted = 0, 0, other.exhausted
         self._forget_seen()
         return library.stored(instance, [*self.counts].index(instance), start)
@@ -81,16 +91,17 @@ class CompiledSearch:
         return max(int(seed.library.c.depth_reached()) for seed in self.seeds)
 
     def turn(
-        self, instance: Instance, start: Structure, names: Collection[str]
+        self, instance: Instance, start: Structure, names: Collection[str], is_alone: bool = False
     ) -> Iterator[tuple[Library, Any]]:
         """Search briefly from an initial state of an instance, and from rare steps of any other.
 
-        Yield the points in C that violate one of some claims, or end a stall. Raises `ReplayError`,
-        and `TooLarge` if C cannot hold the instance.
+        Yield the points in C that violate one of some claims, or end a stall; if the instance
+        `is_alone`, only its own. Raises `ReplayError`, and `TooLarge` if C cannot hold it.
         """
         self._turns += 1
         seeds = self._due_seeds()
-        runs = [partial(s.library.c.run, s.prepare(instance, start, names), TURN) for s in seeds]
+        starts = [seed.prepare(instance, start, names, is_alone) for seed in seeds]
+        runs = [partial(s.library.c.run, one, TURN) for s, one in zip(seeds, starts, strict=True)]
         points = in_threads(len(runs), runs) if runs[1:] else [runs[0]()]
         first = seeds[0].library
         most = max(counts.moves for counts in seeds[0].counts.values())
@@ -98,7 +109,6 @@ class CompiledSearch:
             other.untaken = 1 - counts.moves / max(1, most) if other.steps > _ENOUGH else 0.0
             other.work += UNIT * counts.work
             other.exhausted = counts.exhausted
-            other.used = dict(zip(first.described.orders, counts.used, strict=False))
         for seed in seeds:
             for other, counts in seed.counts.items():
                 other.steps += counts.steps

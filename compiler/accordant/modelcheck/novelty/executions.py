@@ -69,15 +69,18 @@ def with_fewer_steps(stepper: Stepper, last: Point) -> Point:
     first = path[0].before
     stepper.watch((last.broken,))
 
-    def attempt(steps: Sequence[Point]) -> list[Point] | None:
+    def taken(steps: Sequence[Point], newest: bool) -> list[Point] | None:
         point = first
         assert point is not None
         for like in steps:
-            point = stepper.again(point, like) or point
+            point = stepper.again(point, like, newest) or point
             if point.broken:
                 break
         stepper.spend()
         return point.path() if point.broken else None
+
+    def attempt(steps: Sequence[Point]) -> list[Point] | None:
+        return taken(steps, False) or (taken(steps, True) if stepper.channels else None)
 
     return shortest(path, attempt, stepper.tick)[-1]
 

@@ -1,7 +1,7 @@
 """The instances of a search, their initial states, and how they share the work."""
 
 from collections import Counter
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 from random import Random
 from typing import cast
@@ -13,7 +13,7 @@ from accordant.finite.steps.successors import initial_structure
 from accordant.finite.structure import Structure
 from accordant.model.sorts import SetSort
 from accordant.model.system import Model
-from accordant.model.term import INT, Sort, symbols_of
+from accordant.model.term import INT, symbols_of
 from accordant.modelcheck.instances.initial_states import starts
 from accordant.modelcheck.instances.scenario_carriers import small_sets
 from accordant.modelcheck.instances.scope import Scope, carriers
@@ -23,8 +23,8 @@ from accordant.verdict import Step
 _DOUBTS = 3
 """After so many violations that only the end of an instance causes, a claim is dropped there."""
 
-_START = 1e-3
-"""The work of an initial state."""
+_START, _ROW = 1e-3, 1e-6
+"""The work of an initial state, and of each of its rows."""
 
 
 @dataclass(slots=True, eq=False)
@@ -32,7 +32,7 @@ class Instance:
     """A `scope` with its `weight` in the sharing of work, and what its searches have left.
 
     `starts`: its initial states, once they are known. `path`: steps at whose states the walks in
-    Python begin. `used`: the greatest values of the ordered sorts in the last search, as places.
+    Python begin. `is_large`: it has many nodes or values. `is_first`: it gets most long searches.
     `doubts`: for each claim, the violations that only the end of the instance caused.
     `exhausted`: grows with each search that runs out of novel states, and falls with each other.
     `untaken`: the share of another instance's moves that it seems to lack, as with too few keys.
@@ -46,7 +46,8 @@ class Instance:
     steps: int = 0
     exhausted: int = 0
     untaken: float = 0.0
-    used: Mapping[Sort, int] = field(default_factory=dict)
+    is_large: bool = False
+    is_first: bool = True
     doubts: Counter[str] = field(default_factory=Counter)
 
     def open(self, names: Iterable[str]) -> list[str]:
@@ -69,7 +70,8 @@ def initial_states(model: Model, scope: Scope, deadline: Deadline) -> list[Struc
     for declaration in model.sorts_of(SetSort):
         known[declaration.sort] = small_sets(declaration.element, known)
     found = list(starts(model, known, dict(scope.parameters), deadline=deadline))
-    spend(_START * max(1, len(found)))
+    rows = sum(len(table) for start in found for table in start.functions.values())
+    spend(_START * max(1, len(found)) + _ROW * rows)
     faulty = [byzantine.faulty for byzantine in model.byzantine]
     return sorted(found, key=lambda start: -sum(len(start.relations[f]) for f in faulty))
 

@@ -9,13 +9,14 @@ import ctypes
 from array import array
 from collections.abc import Callable, Collection, Iterator, Sequence
 from contextlib import contextmanager
-from ctypes import POINTER, c_char_p, c_int, c_int64, c_uint8, c_uint32, c_uint64, c_void_p
+from ctypes import POINTER, c_char_p, c_int, c_int64, c_uint32, c_uint64, c_void_p
+from functools import partial
 from importlib.resources import files
 from typing import Any, Final
 
 from accordant.deadline import spend
 from accordant.finite.structure import Structure
-from accordant.modelcheck.novelty.description import ORDERS, Description
+from accordant.modelcheck.novelty.description import Description
 from accordant.modelcheck.novelty.executions import CompiledStep, Found, shortest
 from accordant.modelcheck.novelty.instances import Instance
 from accordant.modelcheck.novelty.sparse import sparse_start
@@ -58,7 +59,6 @@ class Counts(ctypes.Structure):
     _fields_ = (
         *((name, c_int64) for name in ("work", "steps", "exhausted", "is_first", "moves")),
         ("open", c_char_p),
-        ("used", c_uint8 * ORDERS),
     )
 
 
@@ -73,7 +73,7 @@ _FUNCTIONS: Final[dict[str, tuple[Any, ...]]] = {
     "run": (POINTER(_Point), c_int64, c_int64),
     "first_after": (POINTER(_Point), c_int),
     "any_point": (POINTER(_Point), c_int),
-    "take_again": (POINTER(_Point), POINTER(_Point), c_char_p, c_int, c_char_p),
+    "take_again": (POINTER(_Point), POINTER(_Point), c_char_p, c_int, c_char_p, c_int),
     "begin_runs": (c_int, c_int64, c_char_p, c_int, c_int, c_int64, c_int, *[c_int64] * 3),
     "continue_runs": (c_int, c_int64),
     "states_seen": (c_int64,),
@@ -213,7 +213,8 @@ class Library:
             cells = array("q")
             for step in steps:
                 cells.extend((numbers[step.move], step.message, *step.values))
-            found = self.c.take_again(first, claims, len(steps), cells.tobytes())
+            again = partial(self.c.take_again, first, claims, len(steps), cells.tobytes())
+            found = again(False) or again(True)
             spend(self.unspent() + _MARSHALLING * len(steps))
             return found
 

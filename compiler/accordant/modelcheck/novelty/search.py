@@ -1,9 +1,8 @@
 """The search for violations on real values: short random walks from an archive of novel states.
 
-Only the numbers of nodes and of opaque values are chosen. Integers, lists and links can be large,
-and an ordered sort gets more values once a search has used its last one. The method is in
-`native/concrete`. This module shares the work among instances, and decides when to compile. Until
-then, and without a compiler, it takes plain `walks` in Python.
+Each turn draws its numbers of nodes and values; see `instances/drawn.py`. Integers, lists and links
+can be large. The method is in `native/concrete`. This module shares the work among instances, and
+decides when to compile. Until then, and without a compiler, it takes plain `walks` in Python.
 
 It is a heuristic. An execution counts only after it has been replayed in the model, and no verdict
 depends on what it does not find. Limits count work, so the seed determines the result.
@@ -11,10 +10,11 @@ depends on what it does not find. Limits count work, so the seed determines the 
 Needed by benchmarks/broken/wraft_term_falls.accord.
 """
 
-from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from functools import cached_property
 from itertools import count, islice
+from math import inf
 from random import Random
 from typing import Any, Final, NamedTuple
 
@@ -23,16 +23,13 @@ from msgspec.structs import replace
 from accordant.deadline import Deadline, OutOfTime, allowance, meter, spend
 from accordant.finite.steps.priority import HandlerPriority
 from accordant.finite.structure import Structure
-from accordant.model.claims import supporting_claims
+from accordant.model.claims import assertions_of, supporting_claims
 from accordant.model.system import Model, Ticked
 from accordant.model.term import Symbol
 from accordant.modelcheck.handlers import handlers
-from accordant.modelcheck.instances.enumeration import (
-    capacity_scopes,
-    novelty_scopes,
-    quorum_scopes,
-)
-from accordant.modelcheck.instances.needs import Needs, claim_needs, meets, value_quorums
+from accordant.modelcheck.instances.drawn import Draws
+from accordant.modelcheck.instances.enumeration import with_fewer_voters
+from accordant.modelcheck.instances.needs import Needs, claim_needs
 from accordant.modelcheck.instances.scope import Scope
 from accordant.modelcheck.novelty.executions import Found, execution, is_certain, with_fewer_steps
 from accordant.modelcheck.novelty.instances import Instance, initial_states, with_drawn_constants
@@ -49,17 +46,26 @@ lazy from accordant.modelcheck.novelty.library import Library, libraries
 _WALKS, _LENGTHS = 4, (15, 40, 100)
 """The walks of a turn in Python, and the most steps of one."""
 
-_ALONE, _BESIDE, _WITHOUT = 0.1, 0.1, 8.0
+_ALONE, _BESIDE, _WITHOUT = 0.03, 0.07, 8.0
 """The work of walks before the compiler starts, while it runs, and in all if there is none."""
 
 _COMPILING, _PER_ACTION = 0.1, 0.01
 """The work of printing and compiling."""
 
-_OTHERS, _SHORT = 0.4, 12
-"""The most work for finding a violation again, if it has more than so many steps."""
+_LEAST_OTHERS, _OTHERS = 0.1, 0.4
+"""The work for finding a violation again: half that of the search, within these limits."""
 
-_MOST_VALUES: Final = 40
-"""The size to which an ordered sort may grow; each value makes steps slower."""
+_SHORT, _TRIES = 8, 3
+"""An execution with more steps is found again, until so many others have been no shorter."""
+
+_DRAWS: Final = 100
+"""After so many draws, a further instance is unlikely to show anything new."""
+
+_ENOUGH: Final = 60_000
+"""The steps after which a large instance is left too, once the small ones are exhausted."""
+
+_CONSTANTS: Final = 0.2
+"""The most work for the initial states of a large instance."""
 
 _EXHAUSTED: Final = 300
 """An instance is exhausted once so many more searches have run out of novel states."""
@@ -67,14 +73,6 @@ _EXHAUSTED: Final = 300
 _NEW_ACTIONS: Final = 4, 300_000
 """If step n was the last to take a new action, none is expected after so many times n, and more."""
 
-_LESS: Final = 0.72
-"""The work of each instance in relation to the one before."""
-
-_LATER: Final = 0.02
-"""The work by which an instance begins later than the next smaller one."""
-
-_LARGE, _LARGE_LATER = 0.4, 0.3
-"""The weight of all instances with many opaque values, and the work by which they begin later."""
 
 _FEW_TURNS: Final = 3
 """So many turns look for actions even if no time is left, since the prover would take longer."""
@@ -108,16 +106,19 @@ class NoveltySearch:
         instances: Sequence[Instance] | None = None,
         script: Script | None = None,
     ) -> None:
-        """`hints`: sizes that a bug may need. `sizes`: fixed ones. `instances`: other ones."""
+        """`hints`: sizes that a bug needs. `sizes`: fixed ones. `instances`: in place of draws."""
         self.model = model
         self.work, self._depth, self._turns = 0.0, 0, 0
         self.instances: dict[str, Scope] = {}
         self.invariants = supporting_claims(model)
         self.compiled: CompiledSearch | None = None
         self.obstacle: NoCompiler | None = None
-        self._hints, self._sizes, self._given = tuple(hints), sizes, instances
+        self.on_turn: Callable[[], object] = lambda: None
+        self._hints, self._sizes, self._is_given = tuple(hints), sizes, instances is not None
+        self._instances = [*(instances or ())]
+        self._drawn: dict[Scope, Instance] = {}
+        self._draw_count = 0
         self._rng = Random(seed)
-        self._grown: set[Scope] = set()
         self._begun: set[Instance] = set()
         self._script = script
 
@@ -129,42 +130,11 @@ class NoveltySearch:
         return Stepper(untimed(self.model, claims(self.model)) or self.model, self._rng)
 
     @cached_property
-    def _instances(self) -> list[Instance]:
-        if self._given is not None:
-            return [*self._given]
-        needs = claim_needs(self.model)
-        own = [need for name, need in needs.items() if name not in self.invariants]
-        scopes = novelty_scopes(self.model, own or [*needs.values()], self._sizes)
-        found = [Instance(scope, _LESS**number) for number, scope in enumerate(scopes)]
-        for rank, instance in enumerate(sorted(found, key=lambda one: one.scope.total)):
-            instance.work = _LATER * rank * instance.weight
-        quorums = value_quorums(self.model)
-        first = [one.scope for one in found if one.scope.sizes == found[0].scope.sizes]
-        formed = {
-            s: None for one in first for s in quorum_scopes(self.model, quorums, one, self._sizes)
-        }
-        found += [Instance(scope, 1 / len(formed)) for scope in formed]
-        for hint in (*self._hints, *needs.values()):
-            self._meet(found, hint)
-        large = [
-            s for one in found[:1] for s in capacity_scopes(self.model, one.scope, self._sizes)
-        ]
-        for scope in large:
-            weight = _LARGE / len(large)
-            found.append(Instance(scope, weight, work=_LARGE_LATER * weight))
-        return found
-
-    def take_hints(self, hints: Iterable[Needs]) -> None:
-        """Also search with the sizes of failing steps that were found after this search began."""
-        for hint in hints:
-            self._meet(self._instances, hint)
-
-    def _meet(self, instances: list[Instance], needs: Needs) -> None:
-        """Add an instance with some sizes, unless there is one."""
-        needs = {name: size for name, size in needs.items() if name not in self._sizes}
-        if not any(meets(one.scope, needs) for one in instances):
-            scopes = islice(novelty_scopes(self.model, [needs], self._sizes), 1)
-            instances += (Instance(scope, 0.5) for scope in scopes)
+    def _draws(self) -> Draws:
+        """No instance is too small for a claim to fail in it."""
+        names = {claim.name for claim in (*self.model.properties, *assertions_of(self.model))}
+        needs = claim_needs(self.model, names - self.invariants or names)
+        return Draws(self.model, [*self._hints, *needs.values()], self._sizes)
 
     @property
     def has_begun(self) -> bool:
@@ -186,17 +156,12 @@ class NoveltySearch:
         return self.stepper.taken.union(name for name in ticks if name not in searched)
 
     @property
-    def is_unbounded(self) -> bool:
-        """Whether executions have used up the ordered values of an instance."""
-        return bool(self._grown)
-
-    @property
     def idle(self) -> bool:
         """Whether it seems to have seen all kinds of states that it can reach."""
         if self.obstacle is not None and self.work >= _WITHOUT:
             return True
-        ended = (one.exhausted >= _EXHAUSTED or one.starts == [] for one in self._instances)
-        return bool(self._turns) and all(ended)
+        has_drawn = self._is_given or self._draw_count >= _DRAWS
+        return bool(self._turns) and has_drawn and all(map(_has_ended, self._instances))
 
     @property
     def bound(self) -> DeepBound | None:
@@ -205,7 +170,7 @@ class NoveltySearch:
             return None
         begun = [one for one in self._instances if one in self._begun]
         stepped = [one for one in begun if one.steps] or begun  # no guard may have held
-        searched = sorted((one.scope for one in stepped), key=lambda s: -s.total)
+        searched = sorted((one.scope for one in stepped), key=lambda scope: -scope.total)
         positions = self.model.positions
         scopes = (s if positions is None else s.without(positions.name) for s in searched)
         sizes = dict.fromkeys(scope.describe(self.model) for scope in scopes)
@@ -234,11 +199,21 @@ class NoveltySearch:
 
     def execution(self, names: Collection[str], work: float) -> tuple[Scope, Reachable] | None:
         """Return a violation of one of some claims with its instance, not fully shortened."""
+        found = self.find(names, work)
+        return found and self.in_model(self._among_others(found))
+
+    def find(self, names: Collection[str], work: float, steps: float = inf) -> Found | None:
+        """Search for a violation of one of some claims, until there are so many `steps` in all."""
         deadline = allowance(work)
-        while deadline.remaining > 0 and (found := self._turn([*names], deadline)):
-            if found is not True:
-                return self.in_model(self._among_others(found))
+        while deadline.remaining > 0 and self.steps < steps:
+            if (found := self._turn([*names], deadline)) is not True:
+                return found or None
+            self.on_turn()
         return None
+
+    def shown(self, found: Found) -> Reachable:
+        """Return a short execution with the violation that was found. Raises `ReplayError`."""
+        return self.shortened(*self.in_model(self._among_others(found)))
 
     def false_in_walks(self, names: Collection[str], work: float) -> set[str]:
         """Return which of some claims plain walks violate. Nothing is compiled or replayed."""
@@ -265,14 +240,24 @@ class NoveltySearch:
     # --- executions ---------------------------------------------------------------------------
 
     def _among_others(self, found: Found) -> Found:
-        """Return the shortest of some violations of one claim. Each may have its own detour."""
-        deadline, names = allowance(min(_OTHERS, self.work / 2)), [found.point.broken or ""]
-        while self.compiled and deadline.remaining > 0 and len(found.point.path()) > _SHORT:
-            other = self._turn(names, deadline)
-            if not other:
-                break
-            if other is not True and len(other.point.path()) < len(found.point.path()):
-                found = other
+        """Return the shortest of some violations of one claim. Each may have its own detour.
+
+        Fewer voters need fewer steps for each quorum, so those instances come first.
+        """
+        deadline = allowance(min(_OTHERS, max(_LEAST_OTHERS, self.work / 2)))
+        names, scope = [found.point.broken or ""], found.instance.scope
+        *smaller, _ = [scope] if self._is_given else with_fewer_voters(self.model, scope)
+        fixed = Scope((*self._sizes.items(),))
+        waiting = [self._instance(one) for one in smaller if fixed.is_within(one)]
+        tries = 0
+        while deadline.remaining > 0 and tries < _TRIES and len(found.point.path()) > _SHORT:
+            other = self._turn(names, deadline, waiting.pop(0) if waiting else None)
+            if not isinstance(other, Found):
+                tries += _TRIES * (not other and not waiting)
+            elif len(other.point.path()) < len(found.point.path()):
+                found, tries, waiting = other, 0, []
+            else:
+                tries += 1
         return found
 
     def in_model(self, found: Found) -> tuple[Scope, Reachable]:
@@ -306,15 +291,21 @@ class NoveltySearch:
 
     # --- turns --------------------------------------------------------------------------------
 
-    def _turn(self, names: Sequence[str], deadline: Deadline) -> Found | bool:
+    def _turn(
+        self, names: Sequence[str], deadline: Deadline, only: Instance | None = None
+    ) -> Found | bool:
         """Return what one turn finds, or else whether the search can continue."""
         before = meter().done
         try:
-            if self.idle or (instance := self._next(names, deadline)) is None:
+            if only is None:
+                instance = None if self.idle else self._next(names, deadline)
+            else:
+                instance = only if self._starts(only, deadline) else None
+            if instance is None:
                 return False
             self._turns += 1
             if self.compiled is not None:
-                return self._turn_in_c(self.compiled, instance, names) or True
+                return self._turn_in_c(self.compiled, instance, names, only is not None) or True
             if self.obstacle is None and self._is_worth_compiling(deadline):
                 return self._compile(names, deadline) or True
             return self._walks(instance, names) or True
@@ -324,14 +315,50 @@ class NoveltySearch:
             self.work += meter().done - before
 
     def _next(self, names: Sequence[str], deadline: Deadline) -> Instance | None:
-        """Return the instance whose turn it is, if any has an initial state and an open claim."""
-        for instance in sorted(self._instances, key=lambda one: one.due):
-            if instance.starts is None:
-                instance.starts = initial_states(self.model, instance.scope, deadline)
-            if instance.starts and (not names or instance.open(names)):
-                return instance
-            instance.exhausted = _EXHAUSTED
-        return None
+        """Return the instance whose turn it is, if any has an initial state and an open claim.
+
+        Each draw adds to the weight of an instance. So a slow or exhausted one gets fewer turns.
+        """
+        while True:
+            self._draw()
+            can_draw = not self._is_given and self._draw_count < _DRAWS
+            if can_draw and all(map(_has_ended, self._instances)):
+                continue
+            for instance in sorted(self._instances, key=lambda one: one.due):
+                if self._starts(instance, deadline) and (not names or instance.open(names)):
+                    return instance
+                instance.exhausted = _EXHAUSTED
+            if not can_draw:
+                return None
+
+    def _draw(self) -> None:
+        if self._is_given:
+            return
+        if not self._draw_count and (likeliest := next(self._draws.small(), None)) is not None:
+            first = self._instance(likeliest)
+            first.is_first, first.weight = True, 1.0
+        elif (drawn := self._draws.draw(self._rng)) is not None:
+            self._instance(*drawn).weight += 1
+        self._draw_count += 1
+
+    def _instance(self, scope: Scope, is_large: bool = False) -> Instance:
+        if scope not in self._drawn:
+            self._drawn[scope] = Instance(scope, 0.1, is_large=is_large, is_first=False)
+            self._instances.append(self._drawn[scope])
+        return self._drawn[scope]
+
+    def _starts(self, instance: Instance, deadline: Deadline) -> Sequence[Structure]:
+        """Return the initial states of an instance. A large one is left out if they are hard."""
+        if instance.starts is None:
+            before = meter().done
+            limit = deadline.after_work(_CONSTANTS) if instance.is_large else deadline
+            try:
+                instance.starts = initial_states(self.model, instance.scope, limit)
+            except OutOfTime:
+                deadline.check()
+                instance.starts = []
+            instance.work += meter().done - before
+        return instance.starts
 
     def _start(self, instance: Instance) -> Structure:
         """Choose the initial state of a turn, its inputs and its clocks."""
@@ -343,7 +370,7 @@ class NoveltySearch:
         # The first has most Byzantine nodes, but all its nodes have the same constants.
         is_first = not instance.steps or (self.model.byzantine and rng.random() < 0.5)
         start = starts[0] if is_first else rng.choice(starts)
-        if instance.steps and self._given is None and rng.random() < 0.7:
+        if instance.steps and not self._is_given and rng.random() < 0.7:
             start = with_drawn_constants(self.model, start, inputs, rng)
         return self.in_search(start)
 
@@ -399,32 +426,21 @@ class NoveltySearch:
         return None
 
     def _turn_in_c(
-        self, compiled: CompiledSearch, instance: Instance, names: Sequence[str]
+        self, compiled: CompiledSearch, instance: Instance, names: Sequence[str], is_alone: bool
     ) -> Found | None:
         try:
-            points = compiled.turn(instance, self._start(instance), names)
+            points = compiled.turn(instance, self._start(instance), names, is_alone)
         except TooLarge:
             return self._walks(instance, names)
-        self._grow(instance)
         return next(filter(None, (self._result(*one) for one in points)), None)
 
     def _result(self, library: Library, point: Any) -> Found | None:
         return self.certain(library.violation(point))
 
-    def _grow(self, instance: Instance) -> None:
-        """Add a larger instance if the first or a grown one has run out of ordered values."""
-        scope = instance.scope
-        if instance is not self._instances[0] and scope not in self._grown:
-            return
-        for sort, rank in instance.used.items():
-            size = instance.scope.size(sort.name)
-            is_free = sort in self.model.orders and sort.name not in self._sizes
-            if rank == size - 1 and is_free and self._given is None:
-                scope = scope.resized(sort.name, max(size, min(2 * size, _MOST_VALUES)))
-        if scope != instance.scope and not any(map(scope.is_within, self._grown)):
-            self._grown.add(scope)
-            weight = instance.weight / 7
-            self._instances.append(Instance(scope, weight, work=instance.due * weight))
+
+def _has_ended(instance: Instance) -> bool:
+    is_enough = instance.is_large and instance.steps >= _ENOUGH
+    return is_enough or instance.exhausted >= _EXHAUSTED or instance.starts == []
 
 
 def _scope_of(model: Model, scope: Scope, trace: Trace) -> Scope:

@@ -224,13 +224,13 @@ class Stepper:
                             return after
         return None
 
-    def again(self, point: Point, like: Point) -> Point | None:
-        """Take the step that is most like the one that has led to another point."""
+    def again(self, point: Point, like: Point, newest: bool = False) -> Point | None:
+        """Take the step that is most like the one that has led to another point; see again.c."""
         assert like.move is not None
         if (old := like.message) is None:
             return self.attempt(point, like.move, like)
         ends = (old.channel, old.row[0], old.row[-1])
-        known = (*point.flying, *point.sent)
+        known = (*point.sent, *point.flying)[::-1] if newest else (*point.flying, *point.sent)
         messages = [one for one in known if (one.channel, one.row[0], one.row[-1]) == ends]
         if not messages:
             return None

@@ -122,12 +122,10 @@ def decide(
     scenario: Scenario,
     work: float,
     like: Trace | None = None,
-    any_length: bool = False,
 ) -> ScenarioResult:
     """Return whether there is an execution that fits the scenario, with about so much `work`.
 
     If one `like` it is known, the search ends after the first instance with more ordered values.
-    With `any_length`, little work goes into finding a shortest one.
     """
     plain = untimed(model, (_expected(model, scenario),))
     searched = plain or model
@@ -135,7 +133,7 @@ def decide(
     answering = structs.replace(searched, actions=actions)
     if model.calls and has_ticks(searched):  # an answer may be a time, which no range holds
         answering = with_named_fields(answering)
-    verdict = _Search(answering, scenario, allowance(work), any_length=any_length).run(like)
+    verdict = _Search(answering, scenario, allowance(work)).run(like)
     is_open = isinstance(verdict, Unknown) and verdict.cause is not Cause.TIME
     if is_open and _can_add_kinds(answering, scenario):
         second = _Search(answering, scenario, allowance(KINDS_WORK), all_kinds=True).run(like)
@@ -202,9 +200,7 @@ class _Search:
         scenario: Scenario,
         deadline: Deadline,
         all_kinds: bool = False,
-        any_length: bool = False,
     ) -> None:
-        self.any_length = any_length
         self.all_kinds = all_kinds  # see `scenario_carriers`
         self.model = model
         self.scenario = scenario
@@ -417,10 +413,9 @@ class _Search:
                 return self._evaluated(visit)
             alone = _ALONE if self.derived.open else _ALONE_IF_GIVEN
             with suppress(OutOfTime):
-                return self._evaluated(visit, alone / 5 if self.any_length else alone)
+                return self._evaluated(visit, alone)
             self.deadline.check()
-            is_due = self.any_length or has_wide_states(self.model)
-            if is_due and (found := self._early(start, scope)):
+            if has_wide_states(self.model) and (found := self._early(start, scope)):
                 return found
             if not has_ticks(self.model):
                 with suppress(NoCompiler):

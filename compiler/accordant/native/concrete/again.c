@@ -17,8 +17,9 @@ static Point *closest_step(Point *p, int number, Code guard, V *values, const V 
     return best ? take(p, number, best, message) : NULL;
 }
 
-/* Returns the message between the same nodes that is most like another, and the oldest of those. */
-static V closest_message(Point *p, V like) {
+/* Returns the message between the same nodes that is most like another. Without a useless election,
+ * no message has the term of the next one, and the `newest` is the one that stands for it. */
+static V closest_message(Point *p, V like, int newest) {
     const V *wanted = VALUE(like)->rows, *one;
     int position = spec->symbols.at[wanted[CHANNEL]].position, most = -1;
     int width = position < 0 ? VALUE(like)->width : CONTENT + position;
@@ -26,13 +27,13 @@ static V closest_message(Point *p, V like) {
     for (int list = flying_table; list <= sent_table; list++)
         EACH(one, 1, all_rows(table(p, list))) {
             const V *row = VALUE(*one)->rows;
-            if (!compare(row, wanted, CONTENT + 1) && agreement(row, wanted, width) > most)
+            if (!compare(row, wanted, CONTENT + 1) && agreement(row, wanted, width) + newest > most)
                 best = *one, most = agreement(row, wanted, width);
         }
     return best;
 }
 
-static Point *again(Point *p, int number, V message, const V *like) {
+static Point *again(Point *p, int number, V message, const V *like, int newest) {
     const Move *move = spec->moves.at + number;
     const V *timer;
     V values[MOST_ARGUMENTS];
@@ -40,7 +41,7 @@ static Point *again(Point *p, int number, V message, const V *like) {
     memcpy(values, like, arity(number) * sizeof(V));
     if (move->kind == TICK) return tick(p, like[spec->amount]);
     if (message) {
-        message = closest_message(p, message);
+        message = closest_message(p, message, newest);
         EACH_OF(handler, spec->handlers)
             if (message && handler->move == number && is_for(handler, message)) {
                 give_message(handler, message, values);
@@ -61,13 +62,13 @@ static Point *again(Point *p, int number, V message, const V *like) {
 
 /* Returns the first point at which some steps from `first` violate one of the `claims`, if any. It
  * lasts until the next call. Each step has the cells of its move, its message and its arguments. */
-Point *take_again(Point *first, const char *claims, int count, const V *cells) {
+Point *take_again(Point *first, const char *claims, int count, const V *cells, int newest) {
     Point *p = first;
     size_t used = cx.tables.used;
     int was_transient = is_transient;
     space.top = space.kept, asked = claims, is_transient = 1;
     for (; count-- && p->broken < 0; cells += 2 + arity(cells[0])) {
-        Point *q = again(p, cells[0], cells[1], cells + 2);
+        Point *q = again(p, cells[0], cells[1], cells + 2, newest);
         if (q) p = q;
     }
     cx.tables.used = used, is_transient = was_transient;

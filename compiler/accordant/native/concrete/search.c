@@ -4,12 +4,11 @@
  */
 enum { INSTANCES = 256, INHERITED = 4096, HEAD_START = 20000000, MOST_WORK = 150000000 };
 
-/* `open`: for each claim, whether to check it here. `used`: the greatest values of the ordered sorts
- * in the `points` of the last search, which began at `start`. `moves`: how many it has `taken`. */
+/* `open`: for each claim, whether to check it here. `points`: of the last search, which began at
+ * `start`. `moves`: how many it has `taken`. */
 typedef struct {
     V work, steps, exhausted, is_first, moves;
     const char *open;
-    uint8_t used[ORDERS];
     const Start *start;
     int count;
     Point **points;
@@ -101,10 +100,6 @@ static void bequeath(Instance *instance) {
         if (below(archive.entry_count - i) < wanted - count)
             instance->points[count++] = archive.entries[i].point;
     instance->count = count;
-    TIMES(i, count)
-        TIMES(order, ORDERS)
-            if (instance->points[i]->used[order] > instance->used[order])
-                instance->used[order] = instance->points[i]->used[order];
 }
 
 static void count_moves(Instance *instance) {

@@ -2,8 +2,8 @@
 
 `induction` decides the obligations. A property is proved if its obligations are, and those of every
 property that they depend on, as the unsat cores say. The properties that remain when all others and
-their dependents are removed are inductive by themselves. Another one is refuted if the findings
-have a violation of it; nothing here searches for one. Then come the vacuity checks, and
+their dependents are removed are inductive by themselves. Another one is refuted if a scenario
+leads to a violation of it; nothing else here searches for one. Then come the vacuity checks, and
 `liveness_claims`.
 
 The checks have limits on their work (see `deadline`), so their results do not depend on the
@@ -113,6 +113,16 @@ def try_claims(
         return structs.replace(report, obligations=tuple(answered.values()))
 
 
+def reported_facts(facts: Sequence[FactResult], only: Sequence[str]) -> tuple[FactResult, ...]:
+    """Return the facts for a report. All proofs depend on what is claimed of each quorum."""
+    return tuple(
+        fact
+        for fact in facts
+        if not only
+        or (fact.name in only if fact.kind == "fact" else not isinstance(fact.verdict, FactProved))
+    )
+
+
 class _Verification:
     def __init__(self, induction: Induction) -> None:
         self.induction = induction
@@ -135,14 +145,13 @@ class _Verification:
             return ()
         found, only = [], self.options.only
         unproved = self.options.search and unproved_in(self.induction.answered.values())
-        known = {result.scenario.name: result for result in self.known.scenarios}
-        if not (self.known.has_violation or unproved):
-            known.clear()  # they get more work than the first look had
+        # Once all is proved, an undecided one gets more work than the first look had.
+        known = {
+            r.scenario.name: r for r in self.known.scenarios if unproved or r.status != "unknown"
+        }
         for scenario in self.model.scenarios:
             if scenario.name in known:
                 found.append(known[scenario.name])
-            elif decided := self.known.decided_scenarios.get((self.model.symbols, scenario)):
-                found.append(decided)
             elif not only or scenario.name in only or scenario.expectation in only:
                 self.progress(0, 1, f"checking scenario {scenario.name}")
                 work, share = self.options.search_seconds, 1.0
@@ -151,7 +160,7 @@ class _Verification:
                 elif scenario is not self.model.scenarios[-1]:
                     share = 0.5
                 with budget(self.left * share):
-                    found.append(decide(self.model, scenario, work, None, self.known.has_violation))
+                    found.append(decide(self.model, scenario, work))
                 confirmed(self.model, found[-1].verdict)
         return tuple(found)
 
@@ -164,10 +173,9 @@ class _Verification:
     def report(self, abstract: Model | None = None) -> Report | Obstacle:
         """Decide everything."""
         induction = self.induction
-        facts = tuple(fact for fact in induction.facts if self._is_reported(fact))
+        facts = reported_facts(induction.facts, self.options.only)
         for fact in facts:
             self.observer.verdict(fact)
-        self._tell_violations()
         answers, results, depends, covered = induction.decided(abstract)
         if induction.obstacle is not None:
             return induction.obstacle
@@ -232,7 +240,7 @@ class _Verification:
     def _with_dependencies(self, names: Set[str]) -> Report:
         """Return the report on some further claims, without any search."""
         options = replace(self.options, only=tuple(sorted(names)), search=False, vacuity=False)
-        options = replace(options, searches_before_lemmas=False, instances=False, objects=False)
+        options = replace(options, searches_if_unproved=False, instances=False, objects=False)
         return decide_claims(self.model, options, self.observer.without_verdicts())
 
     def _needs_assertions(
@@ -245,12 +253,6 @@ class _Verification:
         """
         is_open = any(result.status == "unknown" for result in results)
         return left_out.was_needed or (is_open and self.left > 0)
-
-    def _tell_violations(self) -> None:
-        """Report the known executions ahead of their turn."""
-        claims = {claim.name: claim for claim in self._claims()}
-        for execution in self.known.executions:
-            self.observer.early(PropertyResult(claims[execution.name], "refuted", execution))
 
     def _findings(
         self, results: Sequence[ObligationResult], covered: Set[str] | None
@@ -326,14 +328,6 @@ class _Verification:
             remember(self.model, cache, found)
         return found
 
-    def _is_reported(self, fact: FactResult) -> bool:
-        """Whether a fact is in the report. All proofs depend on what is claimed of each quorum."""
-        if not self.options.only:
-            return True
-        if fact.kind == "fact":
-            return fact.name in self.options.only
-        return not isinstance(fact.verdict, FactProved)
-
     def _given(self, answers: Sequence[Answer], covered: Set[str]) -> tuple[str, ...]:
         """Return the properties that proofs depend on and that were not looked at."""
         used = frozenset[str]().union(*(answer.depends_on for answer in answers)) - covered
@@ -373,9 +367,6 @@ class _Verification:
             and not failing.isdisjoint(reached[claim.name])
             and (claim.kind != "invariant" or claim.name in suspects)
         ]
-        violated = {execution.name for execution in self.known.executions}
-        if self.options.searches_before_lemmas:  # nothing is `asked`, but a scenario may have run
-            violated |= self._led_to.keys()
         stated = (claim.name for claim in claims if claim.kind != "assertion")
         proved = frozenset(name for name in stated if failing.isdisjoint(reached[name]))
         checks = ClaimChecks(self.induction.work, proved, self.options.cache)
@@ -384,8 +375,6 @@ class _Verification:
             used = reached[name]
             result = PropertyResult(property_, "unknown", None)
             if failing.isdisjoint(used):
-                if met and name in violated:
-                    raise ReplayError(f"an execution violates {name}, which is proved")
                 if met:
                     places = assumptions(self.model, used)
                     result = self._checked(
@@ -393,7 +382,7 @@ class _Verification:
                     )
             else:
                 execution: Reachable | NotReached | None = None
-                if name in asked or name in violated:
+                if name in asked:
                     execution = self._led_to.get(name) or self.induction.search.not_reached(name)
                     confirmed(self.model, execution)
                 result = PropertyResult(
@@ -420,11 +409,10 @@ class _Verification:
 
     @cached_property
     def _led_to(self) -> dict[str, Reachable]:
-        """The known executions, by the claim that they break. Those of scenarios come first."""
-        scenarios = self.scenarios if self.options.search else self.known.scenarios
-        return {execution.name: execution for execution in self.known.executions} | {
+        """The executions of scenarios, by the claim that they violate."""
+        return {
             result.scenario.expectation: result.verdict
-            for result in reversed(scenarios)
+            for result in reversed(self.scenarios)
             if isinstance(result.scenario.expectation, str)
             and isinstance(result.verdict, Reachable)
         }

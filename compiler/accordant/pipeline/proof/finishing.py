@@ -97,7 +97,7 @@ def options_of(
         cache=Cache(directory) if cached else None,
         search=search,
         search_seconds=settings.search or policy.search_work,
-        endless=settings.search is None,
+        is_search_given=settings.search is not None,
         pool=pool,
         liveness_states=settings.liveness_states,
         policy=policy,

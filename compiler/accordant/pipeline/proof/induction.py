@@ -25,7 +25,7 @@ from accordant.finite.domains.integers import has_integers
 from accordant.model.claims import selects_all
 from accordant.model.system import Model, Property
 from accordant.model.term import size_of
-from accordant.prove.effort.policy import AFTER_VIOLATION, FULL, Until
+from accordant.prove.effort.policy import FULL, Until
 from accordant.prove.findings import DerivedLemmas, Findings
 from accordant.prove.goals import Goal
 from accordant.prove.hypotheses.advice import advised, lacks_hints
@@ -62,8 +62,7 @@ from accordant.verdict import (
     Verdict,
     has_cause,
 )
-lazy from accordant.modelcheck.instances.needs import counterexample_sizes
-lazy from accordant.modelcheck.portfolio import Search, SearchOptions
+lazy from accordant.modelcheck.bug_search import Search, SearchOptions
 lazy from accordant.prove.counterexample import Context, CounterexampleFinder
 
 _Found = dict[int, Verdict]
@@ -88,9 +87,6 @@ _LONGER: Final = 6
 _AFTER_FAILURE: Final = 30.0
 """Once an obligation has a counterexample, the proof has failed. The others share so much work."""
 
-_AFTER_LASSO: Final = 5.0
-"""The seconds for all obligations once an `eventually` is refuted. None of them need fail, and a
-hard one may run for minutes within its limit on work."""
 
 _FEW_CLAIMS: Final = 3
 """Up to so many open claims are tried as corollaries even if the patience is used up."""
@@ -191,14 +187,12 @@ class Induction:
 
     @cached_property
     def search(self) -> Search:
-        """What looks for executions. The sizes of the failing steps are a hint."""
-        hints = counterexample_sizes(self.model, self.answered.values())
-        options = SearchOptions(seed=self.options.seed, unsearched=self.policy.unsearched)
-        return Search(self.model, options, hints, self.findings.search)
+        """What looks for executions."""
+        return Search(self.model, SearchOptions(seed=self.options.seed), begun=self.findings.search)
 
     def decided(self, abstract: Model | None = None) -> Decided:
         """Decide the selected obligations, first in the `abstract` model if there is one."""
-        if abstract is None or self.findings.has_violation:
+        if abstract is None:
             answers, results = self._answers()
         else:
             answers, results = self._answers_with(abstract)
@@ -234,7 +228,7 @@ class Induction:
         Goals that are `parts` of one obligation are tried until one fails.
         """
         done = 0
-        is_whole = effort == "normal" and not (parts or self.findings.lassos)
+        is_whole = effort == "normal" and not parts
         limit = (Deadline(self.left) if is_whole else self._limit).within(seconds)
 
         def count(answer: Answer) -> None:
@@ -260,8 +254,7 @@ class Induction:
                     timeout=max(0.1, limit.seconds_left),
                     most=max(0.1, limit.work_left),
                     patience=self._patience,
-                    first_failure=parts or self.findings.has_violation,
-                    spare=0.0 if parts else AFTER_VIOLATION,
+                    first_failure=parts,
                     is_ended=lambda: self.obstacle is not None,
                     may_hold=self._may_hold,
                 ),
@@ -329,10 +322,7 @@ class Induction:
     def _first_attempts(self, goals: Sequence[Goal]) -> list[Answer]:
         """Return the first answers. Histories call for corollaries, and for hints."""
         advise = None
-        has_violation = self.findings.has_violation
-        if self.findings.lassos:
-            self._limit = self._limit.within(_AFTER_LASSO)
-        if (advisor := self.options.advisor) and lacks_hints(self.model) and not has_violation:
+        if (advisor := self.options.advisor) and lacks_hints(self.model):
             model = structs.replace(self.model, axioms=(*self.model.axioms, *self.axioms))
             advise = partial(advised, model=model, advisor=advisor, seconds=self.left / 2)
         solved = {
@@ -352,8 +342,6 @@ class Induction:
         solved |= {one.goal: one for one in self.solve(work, noted=True, suspects=True)}
         if self.obstacle is not None:
             return []
-        if has_violation:
-            self._limit = self._limited(self._limit, AFTER_VIOLATION, 0.5)
         open_ = {g.obligation.key: g for g in goals if not isinstance(solved[g].outcome, Proved)}
         if open_ and uses_sums(self.model) and not uses_sums(self.work.model):
             # Sizes were read as quorums, which loses their arithmetic.
@@ -426,7 +414,7 @@ class Induction:
         for i in (i for i in among if i not in found and is_given_up(answers[i])):
             is_spent = self._limit.remaining <= 0 or self._patience <= 0
             is_over = self.obstacle is not None or (self._open_parts and self._ends_if_hard)
-            if is_spent or is_over or self.findings.has_violation:
+            if is_spent or is_over:
                 return
             match split(answers[i]):
                 case Answer() as proof:
@@ -452,7 +440,7 @@ class Induction:
         is_wanted = (self._patience > 0 or is_cheap) and self.obstacle is None
         if len(open_) > 1 and self.policy.is_stuck:
             effort = "low"
-        if has_integers(self.model) and not self.findings.has_violation and is_wanted:
+        if has_integers(self.model) and is_wanted:
             refuted = {answers[i].obligation.name for i in found if isinstance(found[i], Refuted)}
             refuted.update(one.obligation.name for one in answers if one.outcome is SUSPECTED)
             self._corollaries.derive(answers, refuted, effort)
@@ -663,7 +651,7 @@ class Induction:
         2001). An answer that is not replaced still says what it depends on.
         """
         out = unproved_in(results)
-        effort, most = self.policy.reproofs(has_violation=self.findings.has_violation)
+        effort, most = self.policy.reproofs()
         until = self._limited(Deadline(None), most, _REPROOF_SHARE)
         while until.remaining > 0:
             again = [

@@ -14,12 +14,14 @@ from functools import partial
 from msgspec.structs import replace
 
 from accordant.deadline import Deadline, OutOfTime, budget, limited, time_left
+from accordant.model.claims import supporting_claims
 from accordant.model.system import Linearizability, Model
 from accordant.modelcheck.confirm import confirmed
 from accordant.modelcheck.replay import ReplayError
 from accordant.prove.observer import Observer, Progress
 from accordant.prove.options import VerifyOptions
 from accordant.verdict import (
+    NOT_CHECKED,
     Cause,
     LinearizabilityResult,
     Possible,
@@ -30,9 +32,9 @@ from accordant.verdict import (
     Unknown,
 )
 lazy from accordant.finite.domains.integers import with_integers
+lazy from accordant.modelcheck.bug_search import Search
 lazy from accordant.modelcheck.instances.handler_sizes import HandlerSizes
 lazy from accordant.modelcheck.linearizability.check import decide, decide_scenario
-lazy from accordant.modelcheck.portfolio import Search
 lazy from accordant.pipeline.proof.exercised import exercised, unexercised
 lazy from accordant.pipeline.proof.liveness_claims import failures
 lazy from accordant.pipeline.proof.unrun_code import UnrunCode
@@ -65,8 +67,11 @@ def with_objects(
         return others(of.with_marks, inner, observer.without_verdicts())
 
     report = verified(rest)
-    shown = []
-    for scenario in scenarios:
+    hidden = {*by_name, *(c.lemma.name for c in by_name.values() if c.lemma is not None)}
+    violated = {one.name for one in report.executions} - supporting_claims(model)
+    has_ended = options.stops_at_bugs and bool(violated) and hidden.isdisjoint(violated)
+    shown = [ScenarioResult(scenario, NOT_CHECKED) for scenario in scenarios if has_ended]
+    for scenario in () if has_ended else scenarios:
         progress(0, 1, f"checking scenario {scenario.name}")
         claim, result = by_name[str(scenario.expectation)], None
         with suppress(OutOfTime):
@@ -79,6 +84,8 @@ def with_objects(
         shown.append(result or ScenarioResult(scenario, Unknown("out of time", cause=Cause.TIME)))
 
     def result_of(claim: Linearizability) -> LinearizabilityResult:
+        if has_ended:
+            return LinearizabilityResult(claim, NOT_CHECKED)
         with budget(deadline.remaining):
             return _result(model, claim, report, shown, options, progress)
 
@@ -96,7 +103,6 @@ def with_objects(
         report = verified(replace(rest, linearizabilities=tuple(kept)))
         decided = {r.property.name for r in report.properties if r.status != "unknown"}
         results = [result_of(r.claim) if r.claim.name in decided else r for r in results]
-    hidden = {*by_name, *(c.lemma.name for c in by_name.values() if c.lemma is not None)}
     report = replace(
         report,
         properties=tuple(r for r in report.properties if r.property.name not in hidden),

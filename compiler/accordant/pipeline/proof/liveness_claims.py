@@ -180,8 +180,7 @@ class Liveness:
             concrete = ConcreteRefutation(
                 findings, self._model, eventuality, self._options, self._most[0]
             )
-            known = findings.lassos.get(eventuality.name)
-            if (stuck := known or concrete.before_proofs()) is not None:
+            if (stuck := concrete.before_proofs()) is not None:
                 self._observer.verdict(stuck)
                 yield stuck
                 continue

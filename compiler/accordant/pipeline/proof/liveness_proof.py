@@ -45,7 +45,7 @@ from accordant.verdict import (
 )
 lazy from accordant.inference.derived.stating import is_guarded
 lazy from accordant.inference.derived.timers import timer_facts
-lazy from accordant.modelcheck.portfolio import Search
+lazy from accordant.modelcheck.bug_search import Search
 lazy from accordant.modelcheck.untimed import with_arming
 lazy from accordant.pipeline.proof.liveness_additions import AdditionSearch
 lazy from accordant.prove.counterexample import Context, CounterexampleFinder

@@ -17,7 +17,6 @@ machine's load, nor on the process that gets the mutant.
 
 import dataclasses
 from collections.abc import Callable, Iterable, Iterator, Sequence, Set
-from contextlib import closing
 from functools import cached_property, partial
 from itertools import chain
 from math import inf
@@ -34,10 +33,10 @@ from accordant.inference.derived.timers import timer_facts
 from accordant.model.claims import assertions_of
 from accordant.model.system import Axiom, Model
 from accordant.modelcheck import LIVENESS_STATES
+from accordant.modelcheck.bug_search import Search
 from accordant.modelcheck.detours import violation_near
 from accordant.modelcheck.linearizability import check as linearizability
 from accordant.modelcheck.novelty.search import NoveltySearch
-from accordant.modelcheck.portfolio import Search, SearchOptions
 from accordant.modelcheck.replay import is_same_in
 from accordant.modelcheck.scenarios.check import decide
 from accordant.mutation.edits import Edit
@@ -84,8 +83,6 @@ _AT_LAST: Final = 5.0
 """The work of the searches for a violated claim, as multiples of `Proof.search`: from the initial
 states, from those of the scenarios, and with all engines if nothing else has decided the edit."""
 
-_SHORTER: Final = 0.001
-"""The work of looking for a shorter violation, which no report shows."""
 
 _INSTANCES: Final = 20.0
 """The work for each search in the model check of a claim that has no proof."""
@@ -226,11 +223,9 @@ class _Mutant:
 
     def _deep_violations(self) -> Iterator[EditResult]:
         """Continue that search with all the engines of `verify`."""
-        options = SearchOptions(shorter=_SHORTER)
-        search = Search(self._search.model, options, begun=self._search)
-        with closing(search.turns(self._claims, _AT_LAST * self._proof.search)) as turns:
-            for found in filter(None, turns):
-                yield EditResult("caught", found.name)
+        search = Search(self._search.model, begun=self._search)
+        if found := search.violation(self._claims, _AT_LAST * self._proof.search):
+            yield EditResult("caught", found.name)
 
     def _scenarios(self) -> Iterator[EditResult]:
         """Showing that a scenario is impossible takes far longer than finding it ever did."""

@@ -14,8 +14,9 @@ from msgspec.structs import replace
 from accordant.model.claims import assertions_of, assertions_of_code
 from accordant.model.liveness.found_steps import without_outlines
 from accordant.model.system import Eventuality, Possibility, Property
+from accordant.modelcheck.bug_search import EARLY_STEPS, work_of_steps
+from accordant.modelcheck.confirm import confirmed
 from accordant.modelcheck.influence import influence_on
-from accordant.modelcheck.shallow import first_look
 from accordant.pipeline.proof.induction import Induction
 from accordant.prove.hypotheses.used_assumptions import work_of
 from accordant.report.text.instances import a_few
@@ -57,8 +58,12 @@ class LeftOut:
         """The assertions that a brief search violates."""
         if not self._unproved:
             return ()
-        found = first_look(self._model, [*self._unproved], seed=self._induction.options.seed)
-        return tuple(PropertyResult(self._unproved[n], "refuted", one) for n, one in found.items())
+        search = self._induction.search
+        found = search.find([*self._unproved], work_of_steps(EARLY_STEPS), EARLY_STEPS)
+        if found is None:
+            return ()
+        shown = confirmed(self._model, search.shown(found))
+        return (PropertyResult(self._unproved[shown.name], "refuted", shown),)
 
     @property
     def notes(self) -> tuple[Finding, ...]:

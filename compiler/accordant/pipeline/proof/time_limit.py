@@ -8,7 +8,8 @@ from msgspec.structs import replace
 
 from accordant.deadline import time_left
 from accordant.heuristics import has_lacked_memory
-from accordant.model.system import Model, Property
+from accordant.model.claims import assertions_of
+from accordant.model.system import Model
 from accordant.prove.observer import Observer
 from accordant.verdict import (
     Cause,
@@ -59,7 +60,7 @@ class TimeLimit:
         steps and searches.
         """
         if whole is None:
-            for result in list(_undecided(model, self._known, only)):
+            for result in list(undecided(model, self._known, only, _LATE)):
                 self._keep(result)
             whole = report_so_far(model, self._known)
         report = out_of_time(whole, self.phase)
@@ -113,17 +114,20 @@ def out_of_time(report: Report, phase: str) -> Report:
     return replace(report, findings=(*report.findings, finding))
 
 
-def _undecided(model: Model, known: Sequence[Result], only: Sequence[str]) -> Iterator[Result]:
+def undecided(
+    model: Model, known: Sequence[Result], only: Sequence[str], why: Unknown
+) -> Iterator[Result]:
     """Yield `unknown` for each claim that was asked for and has no verdict yet."""
-    properties = sorted(model.properties, key=lambda p: p.kind != "safety")
-    for action in model.actions:
-        properties += (Property("assertion", a.name, a.formula, a.span) for a in action.assertions)
+    properties = (
+        *sorted(model.properties, key=lambda p: p.kind != "safety"),
+        *assertions_of(model),
+    )
     results: list[Result] = [
-        *(FactResult("fact", fact.name, _LATE, fact.span) for fact in model.facts),
+        *(FactResult("fact", fact.name, why, fact.span) for fact in model.facts),
         *(PropertyResult(p, "unknown", None, fails=True) for p in properties),
-        *(PossibilityResult(claim, _LATE) for claim in model.possibilities),
-        *(EventualityResult(claim, _LATE) for claim in model.eventualities),
-        *(ScenarioResult(scenario, _LATE) for scenario in model.scenarios),
+        *(PossibilityResult(claim, why) for claim in model.possibilities),
+        *(EventualityResult(claim, why) for claim in model.eventualities),
+        *(ScenarioResult(scenario, why) for scenario in model.scenarios),
     ]
     decided = {(type(result), name_of(result)) for result in known}
     for result in results:

@@ -45,7 +45,7 @@ from accordant.verdict import (
     report_so_far,
 )
 lazy from accordant.inference.find import Found
-lazy from accordant.modelcheck.portfolio import Search, SearchOptions
+lazy from accordant.modelcheck.bug_search import Search, SearchOptions
 
 _LEMMA_WORK = 2.5
 """The work for a counterexample to a lemma, before it is suggested."""
@@ -175,7 +175,7 @@ def worth_stating(one: Compiled, found: Found, seed: int, progress: Progress) ->
     given = tuple(claim for claim in model.properties if claim.name not in names)
     offered = {claim.name: claim for claim in model.properties if claim.name in names}
     only_offered = structs.replace(model, properties=tuple(offered.values()))
-    search = Search(only_offered, SearchOptions(shorter=0.01, seed=seed))
+    search = Search(only_offered, SearchOptions(seed=seed))
     end = Deadline(time_left() / 2)
     kept = tuple(
         lemma

@@ -29,7 +29,7 @@ class Invariant:
 def whole_invariant(one: Compiled, settings: VerifySettings, progress: Progress) -> Invariant:
     """Prove the safety claims of a spec, or find their proof in the cache."""
     options = replace(
-        options_of(settings, None, search=False), searches_before_lemmas=True, instances=False
+        options_of(settings, None, search=False), searches_if_unproved=True, instances=False
     )
     with budget(settings.timeout), reporting(progress) as advance:
         report = run_stages(one, options, Observer(advance), infer_seconds(settings))

@@ -48,7 +48,7 @@ def try_lemmas(
             jobs=settings.jobs,
             cache=settings.cache,
         )
-        report = report_on(whole, chosen, None, Observer(call.advance))
+        report = report_on(whole, chosen, None, Observer(call.advance), stops_at_bugs=False)
         document = verification(report, one.source.path)
         verdicts |= {name: tried(document, name, names) for name in names}
         refuted = {name for name in names if verdicts[name].status == "refuted"}

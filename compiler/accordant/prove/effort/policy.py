@@ -19,23 +19,13 @@ lazy from accordant.verdict import Counterexample, Key, Obligation, Unknown
 QUICK_PATIENCE: Final = 2.5
 """The work that failed attempts may take in a quick upgrade, or while lemmas are selected."""
 
-AFTER_VIOLATION: Final = 1.0
-"""If a bug is known before the proof, so much work goes into each of these: the attempts that fail,
-counterexamples to induction, and proofs that do without what has failed."""
 
-_REPROOFS: Final = 60.0
-"""Otherwise, the work for these proofs in a full run."""
+_REPROOFS, _QUICK_REPROOFS = 60.0, 1.0
+"""The work for proofs that do without what has failed, in a full run and in a quick one."""
 
 _AFTER_FAILURE: Final = 4.0
 """Once a required claim has failed, the prover's further failures in a selection may take as much
 work as was done before, and at least this."""
-
-_LARGE_SEARCH: Final = 1.5
-"""In a quick run the first searches share so much work at most. If they have had it all, no other
-search follows."""
-
-_SHORT_SEARCH: Final = 2.0
-"""The work of that other search."""
 
 
 class Until(Enum):
@@ -57,26 +47,13 @@ class Policy:
     # --- the stages ---------------------------------------------------------------------------
 
     has_slow_stages = True
-    """Whether inference, the compiled searches and the long search may follow."""
+    """Whether inference and the long search may follow."""
 
     written_proof_until = Until.HARD
     """When the written proof gives way to derived lemmas."""
 
     search_work = 60.0
     """The work for each search, unless the user gives it."""
-
-    def first_searches(self, first: float, both: float) -> tuple[float, float]:
-        """Return the work of the searches before and after the lemmas, given the usual work."""
-        return first, both - first
-
-    def long_search(self, most: float, both: float) -> float:
-        """Return the work of the search after these, if their usual work is `both`."""
-        return most
-
-    @property
-    def unsearched(self) -> str:
-        """Why the first searches were left out, if they were."""
-        return ""
 
     liveness_if_unproved = inf
     """The work for a liveness claim if safety is not proved, so that the report fails anyway."""
@@ -113,9 +90,9 @@ class Policy:
         """Return the effort and the work for one turn at a goal, given the usual ones."""
         return effort, work
 
-    def reproofs(self, *, has_violation: bool) -> tuple[Effort, float]:
+    def reproofs(self) -> tuple[Effort, float]:
         """Return the effort and the work for proofs that do without what has failed."""
-        return "normal", AFTER_VIOLATION if has_violation else _REPROOFS
+        return "normal", _REPROOFS
 
     def patience_after_failure(self, done: float, *, is_light: bool) -> float:
         """Return a selection's patience when a claim has failed, after so much work was `done`."""
@@ -199,14 +176,6 @@ class Quick(Policy):
     after_first_steps = 1.0
     repeats_looks = False
 
-    def first_searches(self, first: float, both: float) -> tuple[float, float]:
-        """Search only after the lemmas, which give either the proof or a failing step."""
-        return 0.0, min(both, _LARGE_SEARCH)
-
-    def long_search(self, most: float, both: float) -> float:
-        """Only a small spec gets one."""
-        return min(most, _SHORT_SEARCH) if both <= _LARGE_SEARCH else 0.0
-
     def stopped[Verdict](self, verdict: Verdict, name: str) -> Verdict | Unknown:
         """See `Policy`."""
         return cut_short(verdict, name, "stopped by --quick")
@@ -216,9 +185,9 @@ class Quick(Policy):
         """See `Policy`."""
         return QUICK_PATIENCE
 
-    def reproofs(self, *, has_violation: bool) -> tuple[Effort, float]:
+    def reproofs(self) -> tuple[Effort, float]:
         """See `Policy`."""
-        return "normal", AFTER_VIOLATION
+        return "normal", _QUICK_REPROOFS
 
     @property
     def glance(self) -> float:

@@ -69,7 +69,6 @@ class _Record(Struct):
     searched: frozenset[str] = frozenset()
     too_hard: frozenset[str] = frozenset()
     claims: str = ""
-    code: str = ""
 
 
 class QuickRound(Quick):
@@ -77,9 +76,8 @@ class QuickRound(Quick):
 
     is_rationed = True
 
-    def __init__(self, cache: Cache | None, key: str, claims: str, code: str = "") -> None:
-        """`claims` is a digest of the written properties, and `code` one of the rest."""
-        self._code = code
+    def __init__(self, cache: Cache | None, key: str, claims: str) -> None:
+        """`claims` is a digest of the written properties."""
         self.claims = claims
         self._cache = cache
         self._key = f"quick round of {key}"
@@ -129,35 +127,10 @@ class QuickRound(Quick):
         self._wasted.pop(obligation, None)
         self._resisted.discard(obligation)
 
-    # --- the searches -------------------------------------------------------------------------
-
-    @property
-    def _has_searched_code(self) -> bool:
-        """Whether only claims have changed since a large round has searched for a bug."""
-        return bool(self._record.searched) and self._record.code == self._code
-
     @property
     def _is_repeated(self) -> bool:
         """Whether all open obligations were already open during an earlier search."""
         return bool(self._open) and self._open <= self._record.searched
-
-    def first_searches(self, first: float, both: float) -> tuple[float, float]:
-        """Shorten the search if the code or the open obligations are old. Omit it if both are."""
-        if self._has_searched_code and self._is_repeated:
-            return 0.0, 0.0
-        if self._has_searched_code or self._is_repeated:
-            return 0.0, first
-        return super().first_searches(first, inf if self.is_hurried else both)
-
-    def long_search(self, most: float, both: float) -> float:
-        """A large round has work for it only after an edit of the code, which may be a new bug."""
-        is_edited = bool(self._record.searched) and not self._has_searched_code
-        return super().long_search(most, both) if is_edited or not self.is_hurried else 0.0
-
-    @property
-    def unsearched(self) -> str:
-        """See `Policy`."""
-        return "the last round's short search was not repeated" if self._is_repeated else ""
 
     # --- the prover ---------------------------------------------------------------------------
 
@@ -174,11 +147,11 @@ class QuickRound(Quick):
         # With other claims open, a proof of this goal would not complete the round.
         return effort, _SHARED_WORK if open_claims > 1 else work
 
-    def reproofs(self, *, has_violation: bool) -> tuple[Effort, float]:
+    def reproofs(self) -> tuple[Effort, float]:
         """See `Policy`."""
         if self.is_hurried:
             return "low", _HURRIED_REPROOFS
-        return super().reproofs(has_violation=has_violation)
+        return super().reproofs()
 
     def patience_after_failure(self, done: float, *, is_light: bool) -> float:
         """See `Policy`."""
@@ -238,7 +211,6 @@ class QuickRound(Quick):
             searched=self._open if searched_in_vain and self.is_hurried else frozenset(),
             too_hard=frozenset(self._too_hard),
             claims=self.claims,
-            code=self._code,
         )
         self._cache.put(self._key, record)
 

@@ -233,9 +233,6 @@ class OnDemand(Fixpoint[str, Goal]):
                             meter().done - start, is_light=due is Pass.LIGHT
                         )
                         self._patience = min(self._patience, left)
-                    if self._findings.has_violation:
-                        is_stopped = True
-                        return
 
         agenda = partial(self._agenda, roots)
         self._ended = self._settle(agenda, attempt, lambda: is_stopped)
@@ -300,12 +297,6 @@ class OnDemand(Fixpoint[str, Goal]):
     def is_complete(self) -> bool:
         """Whether the claims are proved."""
         return not self.failed and self._ended
-
-    @property
-    def may_exclude_suspects(self) -> bool:
-        """Whether brief attempts have proved, or may yet prove, the goals that failed before."""
-        hard = (goal for goal, due in self._passes.items() if due is Pass.NORMAL)
-        return self._findings.suspects.isdisjoint(goal.obligation.key for goal in hard)
 
     def open_labels(self, roots: Sequence[str]) -> frozenset[str]:
         """Return digests of the goals of some claims that have failed or have no proof yet.

@@ -150,6 +150,10 @@ def of_inference(document: Inference) -> Iterator[Outcome]:
         yield Outcome(document.file, "eventually", one.name, "unchecked", message)
 
 
+def _result(one: ModelChecked | Scenario) -> Result:
+    return "unchecked" if one.cause == "not_checked" else _RESULTS[one.status]
+
+
 def _fact(path: str, one: Fact) -> Outcome:
     message = {
         "proved": "proved",
@@ -181,6 +185,9 @@ def _property(document: Verification, one: Property) -> Outcome:
         outcome = _refuted(document, outcome, one, one.execution)
         others = "".join(f"\n\nAnother counterexample:\n\n{other.text}" for other in one.others)
         return replace(outcome, details=outcome.details + others)
+    if one.cause == "not_checked":
+        message = f"{one.name} was not checked, since another claim is refuted"
+        return replace(outcome, result="unchecked", message=message)
     if one.status not in ("proved", "vacuous"):
         return _open_property(document, one, outcome)
     for finding in document.findings:
@@ -232,7 +239,7 @@ def _open_property(document: Verification, one: Property, outcome: Outcome) -> O
 
 def _linearizable(document: Verification, one: Linearizability) -> Outcome:
     message, details = linearizability_text(one), "\n".join(one.remarks)
-    result = _RESULTS[one.status]
+    result = _result(one)
     outcome = Outcome(document.file, "linearizable", one.name, result, message, one.place, details)
     if one.execution is not None:
         return _refuted(document, outcome, one, one.execution)
@@ -307,7 +314,7 @@ def _liveness(document: Verification, rule: str, one: ModelChecked) -> Outcome:
         message = f"{name} is not decided: {one.reason}"
         advice = filter(None, (one.next and f"next: {one.next}", one.next_caveat))
         details = "\n".join((*map(seen, one.instances), *advice))
-    result = _RESULTS["unknown" if one.status == "holds" and one.proof else one.status]
+    result = "unknown" if one.status == "holds" and one.proof else _result(one)
     return Outcome(document.file, rule, name, result, message, one.place, details, steps)
 
 
@@ -325,4 +332,4 @@ def _scenario(document: Verification, one: Scenario) -> Outcome:
         message = f"{one.name} is not decided: {one.reason}"
     else:
         message = f"{one.name} does not happen: {one.reason} ({one.searched})"
-    return Outcome(*about, _RESULTS[one.status], message, one.impossible or one.place)
+    return Outcome(*about, _result(one), message, one.impossible or one.place)

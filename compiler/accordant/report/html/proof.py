@@ -6,7 +6,6 @@ from typing import Final
 from accordant.document.proofs import Failure, Node, Relevant, Verification
 from accordant.report.html.document import GraphNode, NextStep, Tone
 from accordant.report.text.failure import CUT_SHORT, broken, name_for_users
-from accordant.report.text.plurals import plural
 
 _TONES: Final[Mapping[str, Tone]] = {
     "proved": "good",
@@ -85,11 +84,8 @@ def next_step(data: Verification) -> NextStep | None:
     if failure is None:
         return None
     state = failure.relevant or Relevant([], [], "", [], [])
-    complete = [] if failure.checked is None else failure.checked.complete
     lines = {
         "inference gave up": [failure.inference or ""],
-        "checked completely": [f"{one.sizes} ({plural(one.states, 'state')})" for one in complete]
-        or ["no instance"],
         "provisional": [CUT_SHORT] if failure.provisional and failure.relevant else [],
         "open claim": [name_for_users(step.claim) for step in data.failing_steps[:1]],
         "where": state.where,

@@ -39,7 +39,14 @@ from accordant.report.html.proof import graph_of, next_step
 from accordant.report.html.runs import unchecked_claims
 from accordant.report.html.upgrade import with_upgrade
 from accordant.report.text.failure import CUT_SHORT
-from accordant.report.text.instances import fixed_bugs, listed, operation_text, seen, skipped
+from accordant.report.text.instances import (
+    fixed_bugs,
+    listed,
+    operation_text,
+    seen,
+    skipped,
+    status_text,
+)
 from accordant.report.text.plurals import plural
 from accordant.report.text.verify import is_refuted
 
@@ -179,7 +186,7 @@ def _claims(data: Verification, executions: _Executions) -> Iterator[Claim]:
             group="Inferred invariants" if one.name in inferred else _GROUPS[one.kind],
             name=one.name,
             tone=tone_of(one.status),
-            verdict="not proved" if one.status == "unknown" else one.status,
+            verdict=status_text(one),
             remarks=(
                 *(f"if line {a.place.line} holds: {a.text}" for a in one.depends_on_assumptions),
                 *_given(None if one.execution else one.searched),

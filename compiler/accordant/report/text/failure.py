@@ -8,7 +8,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from accordant.document.proofs import FailingStep, Failure, Node, Verification
-from accordant.report.text.instances import deep_lines, runs_text
+from accordant.report.text.instances import deep_lines
 from accordant.report.text.layout import WIDTH as WIDTH
 from accordant.report.text.layout import cut, wrapped
 from accordant.report.text.obligations import violation
@@ -195,11 +195,9 @@ def _status(report: Verification, failure: Failure) -> Iterator[Block]:
         yield Block("inference", [f"gave up: {failure.inference}"], 2)
     else:
         yield Block("inference", report.inference_notes, 2)
-    yield Block("checked", [*_checked(failure)], 4, "")
+    yield Block("checked", [_checked(failure)], 4, "")
     if failure.checked is not None and failure.checked.deep is not None:
         yield Block("searched", [*deep_lines(failure.checked.deep)], 4, "")
-        if (runs := failure.checked.deep.runs) is not None:
-            yield Block("all runs", [runs_text(runs)], 4, "")
     notes = [f.message for f in report.findings if f.undecided or f.severity == "error"]
     notes += (f.message for f in report.findings if f.kind == "failed_search")
     if failure.cut_short:
@@ -281,29 +279,12 @@ def _open(report: Verification, node: Node) -> str:
     return f"{node.name} (for {count} different actions)" if count > 1 else node.name
 
 
-def _checked(failure: Failure) -> Iterator[str]:
-    """Yield the instances in which no reachable state violates the open claims."""
-    search = failure.checked
-    if search is None:
-        yield "no instance: there was no search for a violating execution"
-        return
-    partly = plural(len(search.partial), "instance")
-    if not search.complete:
-        if search.partial:
-            yield f"no instance completely; no violation in the explored parts of {partly}"
-        else:
-            text = f"No violation was found: {failure.searched}"
-            yield text if len(text) <= 160 else cut(text, 160)
-        return
-    names = failure.not_violated
-    subject = (
-        f"{names[0]} holds" if len(names) == 1 else f"{names[0]} and {len(names) - 1} more hold"
-    )
-    rest = f" ({len(search.partial)} more in part)" if search.partial else ""
-    count = plural(len(search.complete), "instance")
-    yield f"{subject} in all reachable states of {count}{rest}"
-    for instance in sorted(search.complete, key=lambda one: -one.states):
-        yield f"{instance.sizes} ({plural(instance.states, 'state')})"
+def _checked(failure: Failure) -> str:
+    """Return among which executions none violates the open claims."""
+    if failure.checked is None:
+        return "no instance: there was no search for a violating execution"
+    text = f"No violation was found: {failure.searched}"
+    return text if len(text) <= 160 else cut(text, 160)
 
 
 def broken(step: FailingStep) -> str:

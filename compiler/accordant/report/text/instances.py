@@ -10,11 +10,15 @@ from accordant.document.proofs import (
     Linearizability,
     ModelChecked,
     Operation,
+    Property,
     Skipped,
     Verification,
 )
 from accordant.report.text.layout import wrapped
 from accordant.report.text.plurals import plural
+
+NOT_CHECKED = "not checked"
+"""The verdict on what is open when a violation ends the run."""
 
 MONOTONE: Final = "every superset of a quorum is a quorum"
 
@@ -134,6 +138,13 @@ def only_checked(claims: Sequence[ModelChecked]) -> str:
     )
 
 
+def status_text(one: Property) -> str:
+    """Return the verdict on a property in a word or two."""
+    if one.status != "unknown":
+        return one.status
+    return NOT_CHECKED if one.cause == "not_checked" else "not proved"
+
+
 def limits(document: Verification, status: str) -> str:
     """Return the clauses on all that a verdict on a spec does not prove for every size."""
     text, liveness = "", document.liveness
@@ -148,7 +159,7 @@ def limits(document: Verification, status: str) -> str:
         text += f"; {only_checked(checked)}"
         if partial := sum(len(one.skipped) for one in checked):
             text += f" ({plural(partial, 'larger one')} searched only in part)"
-    if open_ := sum(one.status == "unknown" for one in liveness):
+    if open_ := sum(one.status == "unknown" and one.cause != "not_checked" for one in liveness):
         text += f"; {plural(open_, 'liveness check')} undecided"
     text += not_checked(document.on_demand)
     cautions = sum(len(one.cautions) for one in (*liveness, *document.linearizabilities))

@@ -32,6 +32,7 @@ from accordant.report.text.failure import (
 )
 from accordant.report.text.instances import (
     MONOTONE,
+    NOT_CHECKED,
     deep_text,
     duration,
     execution_lines,
@@ -242,6 +243,10 @@ def _derived(document: Verification) -> set[str]:
 def _entry(document: Verification, one: _Verdict, details: bool) -> tuple[str, str, Iterable[str]]:
     """Return a verdict's section, its words if it may be counted with others, and its lines."""
     match one:
+        case Fact(cause="not_checked"):
+            return "quorums", NOT_CHECKED, [f"{one.title:<42} {NOT_CHECKED}"]
+        case Scenario(cause="not_checked"):
+            return "scenarios", NOT_CHECKED, [f"{one.name:<42} {NOT_CHECKED}"]
         case Fact():
             return "quorums", "proved" * (one.status == "proved"), _fact(one, document.quorums)
         case Property():
@@ -274,6 +279,8 @@ def _fact(one: Fact, quorums: list[str]) -> Iterator[str]:
 def _property(document: Verification, one: Property) -> str:
     if one.status == "vacuous":
         return f"vacuous: {TAUTOLOGY}"
+    if one.cause == "not_checked":
+        return NOT_CHECKED
     words = one.status + under(one.depends_on_assumptions) + with_lemmas(one.lemmas)
     if one.status == "unknown":
         words = "not proved" if one.fails else "not proved: depends on an unproved claim"
@@ -298,6 +305,9 @@ def _instances(one: ModelChecked, details: bool) -> Iterator[str]:
 
 
 def _model_checked(document: Verification, one: ModelChecked, details: bool) -> Iterator[str]:
+    if one.cause == "not_checked":
+        yield f"{one.name:<42} {NOT_CHECKED}"
+        return
     if isinstance(one, Linearizability):
         name, words = (
             f"{one.name}: {one.object}",
@@ -392,8 +402,6 @@ def _rest(document: Verification, details: bool, width: int) -> Iterator[str]:
     yield from (executions := [*_executions(document, details, width)])
     failed = [(one, one.counterexample) for one in document.obligations if one.counterexample]
     refuted = {one.name for one in document.verdicts() if one.status == "refuted"}
-    if is_refuted(document) and document.inference_notes:  # inference may yet exclude the others
-        failed = [(one, state) for one, state in failed if one.name in refuted]
     if not details:  # beside an execution, a state that may be unreachable only misleads
         refuted |= derived
         failed = [(one, state) for one, state in failed if one.name not in refuted]
@@ -416,6 +424,9 @@ def _rest(document: Verification, details: bool, width: int) -> Iterator[str]:
         yield from [f"    and {len(cut)} others"] * bool(cut)
     if details or document.status != "refuted":  # a bug comes first
         yield from undecided(document, () if details else document.inferred, details=details)
+    if unchecked := [one.name for one in _summarised(document) if one.cause == "not_checked"]:
+        text = f"A violation ends the run. To check another claim now, add `--only {unchecked[0]}`."
+        yield from wrapped(text, width) if unchecked[0].isidentifier() else ()
     if document.inference_notes:
         yield from ("", *(f"  {line}".rstrip() for line in document.inference_notes))
     if document.failure is not None and (document.failure.additions or details):

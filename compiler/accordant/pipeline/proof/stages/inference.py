@@ -3,7 +3,6 @@
 import os
 from collections.abc import Sequence
 from dataclasses import replace
-from functools import partial
 
 from msgspec import structs
 
@@ -11,7 +10,6 @@ from accordant.deadline import Deadline, time_left
 from accordant.diagnostics import SpecError
 from accordant.frontend import Compiled
 from accordant.heuristics import heuristic
-from accordant.modelcheck.background import Beside
 from accordant.pipeline.proof.claims import decide_claims
 from accordant.pipeline.proof.declarations import extended, keep
 from accordant.pipeline.proof.extended_proof import (
@@ -22,7 +20,7 @@ from accordant.pipeline.proof.extended_proof import (
 )
 from accordant.pipeline.proof.stages.last_run import earlier_formulas, record
 from accordant.pipeline.proof.stages.scheduler import LEAST_SECONDS
-from accordant.pipeline.proof.stages.state import SpecState
+from accordant.pipeline.proof.stages.state import SEARCH_SHARE, SpecState
 from accordant.prove.lemmas.declaration import Declaration
 from accordant.prove.observer import Progress
 from accordant.prove.options import VerifyOptions
@@ -55,16 +53,16 @@ def inference(state: SpecState) -> None:
     is_wanted = open_ and state.uses_inferred and state.is_full
     if not is_wanted or report.status in ("refuted", "vacuous"):
         return
-    end = Deadline(min(state.infer_seconds, state.end.remaining))
+    searches_later = options.search and state.search is not None and not state.search.has_processes
+    end = Deadline(
+        min(state.infer_seconds, state.end.remaining * (1 - SEARCH_SHARE * searches_later))
+    )
     if min(state.infer_seconds, state.end.remaining) < LEAST_SECONDS:
         _note(state, Inferred(facts=report.inferred.facts, reason=TIME_RAN_OUT, out_of_time=True))
         return
     # The lemmas of a simplified model may not carry over.
     for simplify in (True, False):
-        found = find_beside(one, options, state.search, state.progress, end.remaining, simplify)
-        if found is None:
-            return
-        found = compiling(one, found)
+        found = compiling(one, find(one, options, state.progress, end.remaining, simplify))
         if found.complete or open_ <= {*found.proved}:
             _try(state, found.invariants)
         if state.is_decided:
@@ -152,22 +150,14 @@ def compiling(one: Compiled, found: Found) -> Found:
     return found
 
 
-def find_beside(
+def find(
     one: Compiled,
     options: VerifyOptions,
-    search: Beside | None,
     progress: Progress,
     seconds: float,
     simplify: bool = False,
-) -> Found | None:
-    """Infer invariants; return None as soon as `search` has a counterexample."""
-    find = partial(_find, one, options, progress, seconds, simplify)
-    return find() if search is None else search.unless_found(find)
-
-
-def _find(
-    one: Compiled, options: VerifyOptions, progress: Progress, seconds: float, simplify: bool
 ) -> Found:
+    """Infer invariants."""
     name = os.path.abspath(one.source.path)
     chosen = Options(
         seconds, options.seed, options.jobs, options.cache, name=name, simplify=simplify

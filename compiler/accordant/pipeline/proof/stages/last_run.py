@@ -6,14 +6,15 @@ obligations that failed are kept too. They are the likeliest to fail again, so t
 
 import os
 import re
-from collections.abc import Sequence
+from collections.abc import Sequence, Set
 from dataclasses import replace
-from functools import partial
+from functools import lru_cache, partial
 
 from msgspec import Struct, structs
 
 from accordant.cache import Cache, key_of
 from accordant.frontend import Compiled
+from accordant.model.system import Model
 from accordant.model.term import Term
 from accordant.pipeline.proof.declarations import with_those_that_compile
 from accordant.prove.effort.policy import Quick
@@ -87,13 +88,29 @@ def failed_obligations(one: Compiled, cache: Cache | None) -> frozenset[Key]:
     return frozenset(found or ())
 
 
+def record_proved(model: Model, cache: Cache | None, names: Set[str]) -> None:
+    """Record that the cache has proofs of some claims, so that nobody searches for their bugs."""
+    if cache is not None and names and not names <= (known := proved_claims(model, cache)):
+        cache.put(_proved_key(model), sorted(known | names))
+
+
+def proved_claims(model: Model, cache: Cache | None) -> frozenset[str]:
+    """Return the claims of this very model that an earlier run has proved."""
+    return frozenset((cache and cache.get(_proved_key(model), list[str])) or ())
+
+
+@lru_cache(maxsize=1)
+def _proved_key(model: Model) -> str:
+    return key_of("proved claims", model.without_instances)
+
+
 def continuing(one: Compiled, options: VerifyOptions) -> VerifyOptions:
     """Return the options for one spec. A quick run continues the last round with the same ones."""
     if not isinstance(options.policy, Quick):
         return options
     chosen = (options.seed, options.only, options.search_seconds, options.skipped)
     key = key_of(_key(one), chosen)
-    return replace(options, policy=QuickRound(options.cache, key, _claims(one), _code(one)))
+    return replace(options, policy=QuickRound(options.cache, key, _claims(one)))
 
 
 def earlier_formulas(one: Compiled, cache: Cache | None) -> tuple[Term, ...]:
@@ -114,17 +131,6 @@ def _names(one: Compiled) -> frozenset[str]:
     declared = [symbol.declared for symbol in one.model.symbols]
     declared += (declaration.sort.name for declaration in one.model.sorts)
     return frozenset(_NAME.findall(" ".join(declared)))
-
-
-def _code(one: Compiled) -> str:
-    """Return a digest of the text without its claims. In the model, an outline changes a step."""
-    spans = [claim.span for claim in one.model.properties]
-    spans += (outline.span for outline in one.model.outlines)
-    own = (span for span in spans if span is not None and span.source.path == one.source.path)
-    claimed = {line for span in own for line in range(span.line, span.end_line + 1)}
-    lines = (text for line, text in enumerate(one.source.lines, 1) if line not in claimed)
-    code = [text for text in lines if text.strip() and not text.lstrip().startswith("#")]
-    return key_of(code, [source.text for source in one.protocol.imports])
 
 
 def _claims(one: Compiled) -> str:

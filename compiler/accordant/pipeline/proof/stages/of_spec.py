@@ -21,43 +21,35 @@ from accordant.pipeline.proof.stages import (
     guesses,
     inference,
     last_run,
-    past_invariants,
     searches,
     written,
 )
+from accordant.pipeline.proof.stages.refuted import refuted_report
 from accordant.pipeline.proof.stages.scheduler import LEAST_SECONDS, Engine, run
-from accordant.pipeline.proof.stages.state import LIVENESS_WEIGHT, SpecState, Verdicts, with_answers
+from accordant.pipeline.proof.stages.state import SpecState, Verdicts, with_answers
 from accordant.prove.observer import NOBODY, Observer
 from accordant.prove.options import VerifyOptions
-from accordant.verdict import TIME_RAN_OUT, Inferred, Obligation, Report
+from accordant.verdict import TIME_RAN_OUT, Obligation, Report
 lazy from accordant.inference.advisor import needs
-lazy from accordant.pipeline.proof.unfinished import beside_derived
-
-
-def _first_look(state: SpecState) -> float:
-    return state.looks[0]
-
-
-def _deep_search(state: SpecState) -> float:
-    return state.question.head_start if state.open_claims else 0.0
-
 
 ENGINES: Final[Sequence[Engine[SpecState]]] = (
+    Engine(Stage.SCENARIOS, searches.scenarios, time=1 / 3),
+    Engine(Stage.SEARCH, searches.first),
     Engine(Stage.CACHED, guesses.cached_lemmas),
     Engine(Stage.WRITTEN, written.written_proof),
     Engine(Stage.LAST_RUN, guesses.last_lemmas),
-    Engine(Stage.SCENARIOS, searches.scenarios, weight=4.0, time=1 / 3),
-    Engine(Stage.DERIVED, written.derived_lemmas, weight=0.5, start=_first_look),
-    Engine(Stage.STUCK_RUNS, searches.stuck_runs, weight=2.0, start=_deep_search, time=1 / 3),
-    Engine(Stage.VERDICTS, written.verdicts, weight=0.5, start=_deep_search, reports=True),
+    Engine(Stage.DERIVED, written.derived_lemmas),
+    Engine(Stage.SEARCH, searches.more, time=1 / 3),
+    Engine(Stage.STUCK_RUNS, searches.stuck_runs, time=1 / 3),
+    Engine(Stage.VERDICTS, written.verdicts),
     Engine(Stage.QUORUM_FACTS, inference.quorum_facts),
     Engine(Stage.SCENARIOS, searches.late_scenarios, time=0.4),
+    Engine(Stage.SEARCH, searches.more, time=1 / 3),
     Engine(Stage.INFERENCE, inference.inference),
-    Engine(Stage.SEARCH, searches.alone, reports=True),
-    Engine(Stage.PAST_INVARIANTS, past_invariants.search_open_claims, time=0.7, reports=True),
-    Engine(Stage.LIVENESS, inference.liveness, weight=LIVENESS_WEIGHT),
+    Engine(Stage.SEARCH, searches.last),
+    Engine(Stage.LIVENESS, inference.liveness),
 )
-"""Lemmas and failing steps take much time that counts as no work, so these engines weigh less."""
+"""The second `more` takes the steps that the first has left out because the lemmas seemed to do."""
 
 
 def first_state(
@@ -83,33 +75,26 @@ def first_state(
     )
 
 
-def report_with_answers(state: SpecState) -> Report:
-    """Return the last report, with what the search has found, or else how far it has come."""
-    report, search = state.report, state.search
-    assert report is not None  # the stage of the verdicts cannot be skipped
-    if search is None or state.is_decided:
-        return report
-    if search.has_found:
-        return with_answers(report, {one.name: one for one in search.executions})
-    return with_answers(report, search.answers) if state.options.search else report
-
-
 def final_report(state: SpecState) -> Report:
     """Return the report after the last stage, and pass on the verdicts that were held back."""
-    state.report = report = report_with_answers(state)
-    last_run.record_failures(state.one, state.options.cache, report)
-    if not state.is_decided and report.status == "refuted":
-        # What inference has to say about the other claims would only distract from the bug.
-        inferred = beside_derived(Inferred(is_postponed=state.uses_inferred), state.derived)
-        report = structs.replace(report, inferred=inferred)
-    state.verdicts.finish(report)
+    options, search, report = state.options, state.search, state.report
+    if state.has_violation and options.stops_at_bugs:
+        report = refuted_report(state)
+    else:
+        assert report is not None  # the stage of the verdicts cannot be skipped
+        if search is not None and (options.search or search.has_found):
+            report = with_answers(report, search.answers)
+        last_run.record_failures(state.one, options.cache, report)
+    if options.stops_at_bugs and (options.search or options.searches_if_unproved):
+        last_run.record_proved(state.one.model, options.cache, state.proved)
+    state.verdicts.finish(report, is_new=state.report is None)
     return report
 
 
 def report_so_far(state: SpecState) -> Report | None:
     """Return the last report that a stage has made, when the time limit has ended a later one."""
     if (report := state.report) is None:
-        return None
+        return final_report(state) if state.has_violation else None
     if state.uses_inferred and state.is_full and not state.is_decided:
         # A lemma that there was no time for may exclude the failing steps.
         inferred = structs.replace(report.inferred, reason=TIME_RAN_OUT, out_of_time=True)

@@ -13,7 +13,7 @@ checked. If the composition has payloads, all but inference is first tried with 
 from collections.abc import Iterator, Mapping, Sequence, Set
 from contextlib import suppress
 from dataclasses import dataclass, replace
-from functools import cached_property
+from functools import cached_property, partial
 from itertools import pairwise, product
 from typing import TYPE_CHECKING, Final
 
@@ -24,18 +24,22 @@ from accordant.diagnostics import Span, SpecError
 from accordant.lower.payloads import abstract as abstract_payloads
 from accordant.model.system import Linearizability, Model, Requested
 from accordant.model.term import Symbol
-from accordant.modelcheck.background import Beside, Question
+from accordant.modelcheck.background import BugSearch, Question
+from accordant.modelcheck.bug_search import (
+    Search,
+    claim_names,
+    steps_for,
+    work_of_steps,
+)
 from accordant.modelcheck.confirm import confirmed
-from accordant.modelcheck.instances.needs import claim_needs
 from accordant.modelcheck.linearizability import check as linearizability
 from accordant.modelcheck.novelty.search import NoveltySearch
-from accordant.modelcheck.portfolio import Search
-from accordant.modelcheck.shallow import first_look, usual_work
 from accordant.modelcheck.trace_transfer import by_name, taken_again
 from accordant.options.stages import Stage
 from accordant.pipeline.proof.declarations import keep, stored
-from accordant.pipeline.proof.stages.inference import find_beside
+from accordant.pipeline.proof.stages.inference import find
 from accordant.pipeline.proof.stages.scheduler import Engine, ProofState, run
+from accordant.pipeline.proof.stages.state import SEARCH_SHARE
 from accordant.prove.lemmas.declaration import Declaration, text_of
 from accordant.prove.lemmas.houdini import Filtered, Houdini
 from accordant.prove.observer import Observer, Progress
@@ -57,11 +61,6 @@ type _Lost = frozenset[Symbol]
 _FIRST_SEARCH = 3.0
 """The work of the search for a violation before the slower ways of proving."""
 
-_COMPILED = 50
-"""With more actions that search stays on the evaluator: compiling takes many times its work."""
-
-_OLD_DATA = 2.0
-"""The first look at the data before a full stop gets so many times the usual work."""
 
 _OBJECT_SHARE = 4.0
 """Model checking of linearizability may take so many times the work of a search."""
@@ -107,8 +106,8 @@ def attempt(
     try:
         return limited(None, lambda: proof.decide(seconds))
     except OutOfTime:
-        if proof.findings.executions:
-            return proof.refuted(proof.findings.executions[0])
+        if proof.violation is not None:
+            return proof.refuted(proof.violation)
         return proof.unknown("the time limit was reached; raise it with --timeout")
 
 
@@ -141,6 +140,7 @@ class _Proof(ProofState):
         self._induction: Induction | None = None
         self._opaque = False  # whether payloads are abstracted
         self._has_looked = False
+        self.violation: Reachable | None = None
         self._given_up: Filtered | None = None  # the attempt during which a violation was found
 
     @cached_property
@@ -150,7 +150,7 @@ class _Proof(ProofState):
 
     @cached_property
     def _begun(self) -> NoveltySearch:
-        """Its search on the evaluator, which each later search continues."""
+        """Its search, which each later search continues."""
         return NoveltySearch(self._real)
 
     def unknown(self, reason: str) -> Attempt:
@@ -217,8 +217,8 @@ class _Proof(ProofState):
     def _safety(self, seconds: float) -> Attempt | None:
         """Take the safety claims through the stages; None if opaque payloads do not do."""
         self.infer_seconds = seconds
-        self.is_decided = self.findings.has_violation
-        self._starts = {}
+        self.is_decided = self.violation is not None
+        self._starts, self.search = {}, None
         run(_ENGINES, self)
         if self.is_decided or self._opaque:
             return self._verdict
@@ -273,7 +273,7 @@ class _Proof(ProofState):
                 return
 
     def second_search(self) -> None:
-        """Search with all engines for a moment, once."""
+        """Search a little longer, and with the solver, once."""
         if not self._has_searched:
             self._has_searched = True
             if (found := self._short_search(self._real)) is not None:
@@ -291,9 +291,6 @@ class _Proof(ProofState):
         """Infer further lemmas, beside the long search."""
         if self._opaque:
             return
-        if self.search is not None and self.search.has_found:
-            self._conclude(self._searched(self.search))
-            return
         losses, starts = self._own_losses, self._starts
         keeping = forgetting(_only(self._composed.model, self._required), self._stops, losses[0])
         if len(starts) > 1 and self._short_search(keeping) is not None:
@@ -302,18 +299,18 @@ class _Proof(ProofState):
         self._conclude(self._inferred(self._real, starts, seconds))
 
     def first_search(self) -> None:
-        """Search on the evaluator, once."""
+        """Take the first steps of the search, once."""
         if self._has_looked or Stage.SEARCH in self.options.skipped:
             return
         self._has_looked = True
         if (found := self._first_look()) is not None:
-            self.findings.executions = (found,)
+            self.violation = found
             self._conclude(self.refuted(found))
 
     def _is_refuted(self) -> bool:
         """Whether a violation is known, or the first search finds one now."""
         self.first_search()
-        return self.findings.has_violation
+        return self.violation is not None
 
     def _first_look(self) -> Reachable | None:
         """Return a violation that takes little work to find.
@@ -321,17 +318,19 @@ class _Proof(ProofState):
         A claim that old data violates fails at the full stop. Few states lead there, compared with
         those that can follow, so that part is searched by itself first.
         """
-        self.progress(0, 1, "searching the smallest instances for a counterexample")
-        real, most = self._real, self.options.search_seconds
-        if (before := until_stop(self._composed, real)) is not None:
-            work = min(_OLD_DATA * usual_work(before), most)
-            for found in first_look(before, claim_needs(before), work=work).values():
-                bound = f"{found.bound} (only upgrades were tried after the full stop)"
-                again = taken_again(real, by_name(structs.replace(found, bound=bound)))
-                return confirmed(real, again)
-        work = min(usual_work(real), most)
-        violations = first_look(real, claim_needs(real), work=work, begun=self._begun)
-        return next(iter(violations.values()), None)
+        self.progress(0, 1, "searching for a counterexample")
+        real = self._real
+        before = until_stop(self._composed, real)
+        if before is not None and (found := self._first_steps(before)) is not None:
+            bound = f"{found.bound} (only upgrades were tried after the full stop)"
+            return confirmed(real, taken_again(real, by_name(structs.replace(found, bound=bound))))
+        return confirmed(real, self._first_steps(real))
+
+    def _first_steps(self, model: Model) -> Reachable | None:
+        search, steps = Search(model, begun=self._begun), steps_for(model).first
+        work = min(work_of_steps(steps), self.options.search_seconds)
+        found = search.find(claim_names(model), work, steps)
+        return found and search.shown(found)
 
     def _short_search(self, model: Model) -> Reachable | None:
         self.progress(0, 1, "searching for a counterexample")
@@ -340,10 +339,7 @@ class _Proof(ProofState):
         # Meeting a new value takes many steps, but no rare ones, so random walks find it first.
         if self._row_uses and (met := next(search.novelty.violations(self._row_uses, work), None)):
             return met
-        if len(model.actions) > _COMPILED:
-            return next(search.shallow_violations(claim_needs(model), work), None)
-        found = search.find_violation(None, work)
-        return found if isinstance(found, Reachable) else None
+        return search.violation(claim_names(model), work)
 
     def _find_facts(self) -> None:
         """Find the true facts about quorums of different versions; check for vacuity."""
@@ -405,7 +401,7 @@ class _Proof(ProofState):
         first_phase, others = self._phases(model, required | candidates)
         houdini = Houdini(first_phase, candidates, self.options, self.progress, self._is_refuted)
         filtered = houdini.run(others, finish=finish)
-        if filtered.failed and self.findings.has_violation:
+        if filtered.failed and self.violation is not None:
             self._given_up = filtered
         if not filtered.failed:
             self._induction = Induction(
@@ -429,38 +425,38 @@ class _Proof(ProofState):
         suspects = [obligation.name for start in starts.values() for obligation in start.failed]
         claims = [*self._required, *(c.name for a in real.actions for c in a.assertions)]
         names = [name for name in dict.fromkeys((*suspects, *sorted(claims))) if name in claims]
-        work, jobs = self.options.search_seconds, self.options.jobs
-        question = Question(real, tuple(names), work, jobs=jobs)
-        self.search = search = Beside(question, self._begun, self.options.pool)
+        options = self.options
+        question = Question(real, tuple(names), seed=options.seed)
+        self.search = search = BugSearch(question, options.jobs, options.pool, self._begun)
+        search.take_steps(steps_for(real).before_inference, names)
+        seconds *= 1 if search.has_processes else 1 - SEARCH_SHARE
         for lost, start in starts.items():
             if seconds >= 1 and not search.has_found:
-                found = self._completed(start, lost, search, seconds / len(starts))
+                found = search.unless_found(
+                    partial(self._completed, start, lost, seconds / len(starts))
+                )
                 if found is not None:
                     return self._proved(_with(found))
-        return self._searched(search)
-
-    def _searched(self, search: Beside) -> Attempt:
-        """Return the verdict at the end of the long search."""
         self.progress(0, 1, "searching for a counterexample")
-        search.wait(time_left())
-        if found := search.executions:
-            return self.refuted(found[0])
+        search.unless_found(
+            partial(search.finish, options.search_seconds, steps_for(real).all, names)
+        )
+        if search.has_found:
+            return self.refuted(search.executions[-1])
         if time_left() <= 0:
             raise OutOfTime
         self._open = replace(self._open, notes=(_LEMMA,))
         return self.unknown("no inductive invariant and no counterexample was found")
 
     def _completed(
-        self, start: Filtered, lost: _Lost, search: Beside, seconds: float
+        self, start: Filtered, lost: _Lost, seconds: float
     ) -> Sequence[Declaration] | None:
         """Return inferred invariants that complete the proof, if there are any."""
         lemmas = [one for one in self._composed.lemmas if one.property.name in start.kept]
         one = self._extended(lemmas)
         model = _only(self._forgetting(one.model, lost), self._required | start.kept)
         one = replace(one, model=model)
-        found = find_beside(one, self.options, search, self.progress, seconds)
-        if found is None:
-            return None
+        found = find(one, self.options, self.progress, seconds)
         if found.complete and not self._filter(lemmas, lost, found.invariants).failed:
             keep(self._composed.model, found.invariants, self.options.cache)
             return found.invariants
@@ -491,7 +487,7 @@ _ENGINES: Final[Sequence[Engine[_Proof]]] = (
     Engine(Stage.DERIVED, _Proof.derived_lemmas),
     Engine(Stage.SEARCH, _Proof.second_search),
     Engine(Stage.VERDICTS, _Proof.verdicts),
-    Engine(Stage.INFERENCE, _Proof.inference, reports=True),
+    Engine(Stage.INFERENCE, _Proof.inference),
 )
 
 

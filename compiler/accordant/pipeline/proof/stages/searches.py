@@ -1,53 +1,101 @@
-"""The engines that look for bugs: those of scenarios, livelocks, and the search by itself."""
+"""The engines that look for bugs: the search, and those of scenarios and livelocks."""
 
-import math
 from dataclasses import replace
+from math import inf
 from typing import Final
 
 from msgspec import structs
 
-from accordant.deadline import allowance, time_left, uncounted
+from accordant.deadline import allowance, budget
+from accordant.modelcheck.background import BugSearch, Question
+from accordant.modelcheck.bug_search import EARLY_STEPS, steps_for
 from accordant.modelcheck.confirm import confirmed
-from accordant.pipeline.proof.claims import FIRST_CHECK
+from accordant.pipeline.proof.claims import FIRST_CHECK, reported_facts
+from accordant.pipeline.proof.stages.last_run import proved_claims
 from accordant.pipeline.proof.stages.scheduler import LEAST_SECONDS
-from accordant.pipeline.proof.stages.state import SpecState, with_answers
-from accordant.prove.observer import Exhausted
+from accordant.pipeline.proof.stages.state import SEARCH_SHARE, SpecState, with_answers
+from accordant.prove.options import VerifyOptions
+from accordant.prove.quorums.facts import prove_facts
 from accordant.verdict import Reachable
-lazy from accordant.inference.patience import STALLED, patience_for
+lazy from accordant.inference.patience import STALLED
 lazy from accordant.modelcheck.scenarios.check import decide, is_late
 lazy from accordant.pipeline.proof.concrete_refutation import ConcreteRefutation
 
-_USUAL: Final = 2.0
-"""The work for a scenario that expects no violation. Most need a fraction of it."""
-
-_USUAL_ACTIONS: Final = 12
-"""With so many actions, the search has the same patience as inference."""
-
-_NOTICEABLE: Final = 20.0
-"""Seconds of further waiting from which it is worth saying that inference has ended."""
+_USUAL_TIMEOUT: Final = VerifyOptions().timeout
 
 
 def scenarios(state: SpecState) -> None:
-    """Have a first look at the scenarios, before a failing proof can use up the time.
-
-    Those that expect a violation come first, and one that leads there ends the look.
-    """
-    model, options, findings = state.one.model, state.options, state.findings
-    if state.report is not None or not (options.search or options.searches_before_lemmas):
-        return
-    names = state.open_claims
-    chosen = [(one, FIRST_CHECK) for one in model.scenarios if one.expectation in names]
-    if options.search and options.instances and not options.only:
-        chosen += ((one, _USUAL) for one in model.scenarios if one.expectation not in names)
-    for scenario, work in chosen:
-        if not findings.has_violation:
+    """Check the scenarios that expect a violation: the user has said where to search."""
+    model, options, names = state.one.model, state.options, state.open_claims
+    for scenario in (one for one in model.scenarios if one.expectation in names):
+        if not state.has_violation:
             state.progress(0, 1, f"checking scenario {scenario.name}")
-            result = decide(model, scenario, min(options.search_seconds, work))
+            result = decide(model, scenario, min(options.search_seconds, FIRST_CHECK))
             confirmed(model, result.verdict)
-            if scenario.expectation in names:
-                findings.scenarios += (result,)
-            elif result.status != "unknown":
-                findings.decided_scenarios[model.symbols, scenario] = result
+            state.findings.scenarios += (result,)
+
+
+def first(state: SpecState) -> None:
+    """Search before any proof of a property. Not in `build`, since most of its specs are right.
+
+    Facts about quorums take a moment, and a false one explains the violation.
+    """
+    model, options, names = state.one.model, state.options, state.open_claims
+    if not (options.search and names) or proved_claims(model, options.cache).issuperset(names):
+        return
+    search = _search(state)
+    for fact in reported_facts(prove_facts(model, options.cache), options.only):
+        state.verdicts(fact)
+    if not search.has_processes:
+        state.progress(0, 1, "searching for a counterexample")
+        search.take_steps(steps_for(model).first, names)
+
+
+def more(state: SpecState) -> None:
+    """Search further if a claim is not proved, before the slow attempts and inference."""
+    if names := state.open_claims:
+        is_long = state.is_full and not (state.report and state.report.status == "refuted")
+        steps = steps_for(state.one.model).before_inference if is_long else EARLY_STEPS
+        state.progress(0, 1, "searching for a counterexample")
+        _search(state).take_steps(steps, names)
+
+
+def last(state: SpecState) -> None:
+    """Search to the end, once no other engine can decide the open claims."""
+    search, report, options = state.search, state.report, state.options
+    if search is None or report is None or report.status == "refuted":
+        return
+    if not (options.search and state.is_full and (names := state.open_claims)):
+        return
+    # It has a moment longer than inference, for its last answers.
+    seconds, work, steps = state.end.remaining + LEAST_SECONDS, options.search_seconds, inf
+    if not options.is_search_given:
+        patience = max(1.0, options.timeout / _USUAL_TIMEOUT)
+        work, steps = patience * work, patience * steps_for(state.one.model).all
+        if not search.has_processes:
+            seconds = min(seconds, SEARCH_SHARE * options.timeout)
+    state.progress(0, 1, "searching for a counterexample to the unproved properties")
+    with budget(seconds):
+        search.finish(min(work, seconds), steps, names)
+    if state.unfinished is not None and state.unfinished.exhausted and state.end.remaining > 0:
+        known = report.inferred
+        reason = f"{known.reason}; {STALLED}"
+        known = structs.replace(known, reason=reason, stalled=True, out_of_time=False)
+        state.report = structs.replace(report, inferred=known)
+
+
+def _search(state: SpecState) -> BugSearch:
+    """Return the search for the open claims, which begins on first use."""
+    if state.search is None:
+        options = state.options
+        is_limited = options.is_search_given or not state.is_full or options.jobs == 1
+        work = options.search_seconds if is_limited else inf
+        wants_all = not options.stops_at_bugs
+        question = Question(state.one.model, state.open_claims, work, options.seed, wants_all)
+        state.search = BugSearch(question, options.jobs, options.pool if state.is_full else None)
+        state.verdicts.waits |= state.search.has_processes
+        state.findings.search = state.search.here.novelty
+    return state.search
 
 
 def stuck_runs(state: SpecState) -> None:
@@ -62,8 +110,7 @@ def stuck_runs(state: SpecState) -> None:
         state.progress(0, 1, f"searching for a counterexample to {claim.name}")
         search = ConcreteRefutation(state.findings, model, claim, early, options.search_seconds)
         if (found := search.before_inference()) is not None:
-            state.findings.lassos[claim.name] = found
-            state.observer.early(found)
+            state.livelock = found
             return
 
 
@@ -84,32 +131,3 @@ def late_scenarios(state: SpecState) -> None:
             report = with_answers(report, {verdict.name: verdict})
             break
     state.report = structs.replace(report, scenarios=tuple(results))
-
-
-def alone(state: SpecState) -> None:
-    """Let the search continue once no other engine can decide the open claims.
-
-    Unless the user has set its work, it ends with about the patience of inference. A larger spec
-    has deeper bugs, so it gets more: from half to twice as much.
-    """
-    search, found, options = state.search, state.unfinished, state.options
-    if search is None or search.has_ended or not options.search:
-        return
-    more = math.inf
-    if options.endless and found is not None and not found.violated:
-        size = min(2.0, max(0.5, len(state.one.model.actions) / _USUAL_ACTIONS))
-        more = max(0.0, size * patience_for(options.timeout) - search.work)
-    # It has a moment longer than inference, for its last answers.
-    seconds = min(time_left(), state.end.remaining + LEAST_SECONDS)
-    left = min(state.long_search, more, seconds)
-    if found is not None and found.exhausted and left > _NOTICEABLE:
-        state.observer.announce(Exhausted(frozenset(state.open_claims) - {*found.proved}, left))
-    state.progress(0, 1, "searching for a counterexample to the unproved properties")
-    with uncounted():  # or a small spec's next round would be as hurried as a large one's
-        search.wait(seconds, more)
-    is_stopped = not search.has_ended and state.end.remaining > 0
-    if found is not None and found.exhausted and is_stopped and state.report is not None:
-        known = state.report.inferred
-        reason = f"{known.reason}; {STALLED}"
-        known = structs.replace(known, reason=reason, stalled=True, out_of_time=False)
-        state.report = structs.replace(state.report, inferred=known)

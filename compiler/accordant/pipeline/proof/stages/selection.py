@@ -4,9 +4,10 @@ The first candidates suffice for most proofs. If a claim fails with them, the se
 with the further ones in reserve; see `on_demand`.
 """
 
-from collections.abc import Callable, Iterator, Mapping, Sequence, Set
+from collections.abc import Iterator, Mapping, Sequence, Set
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
+from functools import partial
 from typing import Final
 
 from msgspec import structs
@@ -82,17 +83,12 @@ def select(
     *,
     optional: Sequence[str] = (),
     earlier: Sequence[Declaration] = (),
-    false: Set[str] = frozenset(),
-    between_attempts: Callable[[bool, bool], None] = lambda has_failed, is_excluded: None,
 ) -> Selected:
     """Return the lemmas that the claims use. They are proved, unless they are postponed.
 
     The `optional` invariants of the spec stay in its model only where no derived lemma will do.
     The `earlier` invariants, of another version of the spec, are candidates too. The facts among
-    them must be proved; they are kept if any of these invariants is. The `false` invariants are
-    neither used nor tried. `between_attempts` is called
-    before each attempt at an obligation. It is told whether one of a claim has failed, and whether
-    candidates may exclude the steps that are known to fail without them.
+    them must be proved; they are kept if any of these invariants is.
     """
     deadline = Deadline(_SHARE * min(options.timeout, time_left()))
     observer.progress(0, 1, "deriving lemmas from the code")
@@ -108,15 +104,14 @@ def select(
         unknown = Property("invariant", "the lemmas that were not derived", FALSE)
         return Selected(one, known=DerivedLemmas(unsettled=Unsettled((unknown,))), cut_short=True)
     findings = findings or Findings()
-    selector = _Selector(one, required, options, observer, findings, deadline, between_attempts)
-    selector.false = false
+    selector = _Selector(one, required, options, observer, findings, deadline)
     offers = selector.offers_of(found, earlier)
     if not offers.lemmas:
         return Selected(one)
     # A round has no work for failures that the further candidates may prevent.
     is_preliminary = options.policy.is_rationed
     selection = selector.select(offers, until_failure=is_preliminary)
-    if selection.failed and not findings.has_violation:
+    if selection.failed:
         doubtful = selection.dropped | (selection.assumed if is_preliminary else set())
         more: list[Candidate] = []
         with suppress(OutOfTime):
@@ -147,20 +142,17 @@ class _Selector:
         observer: Observer,
         findings: Findings,
         deadline: Deadline,
-        between_attempts: Callable[[bool, bool], None],
     ) -> None:
         self._one = one
         self._options = options
         self._progress = observer.progress
         self._findings = findings
         self._deadline = deadline
-        self._between_attempts = between_attempts
         self._roots = _roots(required, options.only)
         self._states = FailingStates(required, options, observer)
         self._optional = [p.name for p in one.model.properties if p not in required.properties]
         self._abstract = abstracted(one.protocol, one.model)
         self._last: OnDemand | None = None
-        self.false: Set[str] = frozenset()
         self._sample: Sample = lambda names: frozenset()
         self._needed: dict[OnDemand, set[str]] = {}
         self._examine: Examine = lambda obligation, assumed: None
@@ -195,7 +187,6 @@ class _Selector:
             left = selection.reserve - selection.dropped
             if reserve and false is not None and false.isdisjoint(left):
                 self._states.show(obligation)
-            self._between_attempts(True, False)
             return false
 
         search = NoveltySearch(model, seed=self._options.seed)
@@ -216,10 +207,7 @@ class _Selector:
         return selection
 
     def _run(self, selection: OnDemand, roots: Sequence[str]) -> set[str]:
-        def advance(activity: str) -> None:
-            self._between_attempts(False, selection.may_exclude_suspects)
-            self._progress(0, 1, activity)
-
+        advance = partial(self._progress, 0, 1)
         return selection.select(roots, self._deadline, advance, self._examine, self._sample)
 
     def _abstraction(self, offers: _Offers) -> Model | None:
@@ -240,7 +228,7 @@ class _Selector:
         self, model: Model, offers: _Offers, reserve: Set[str], optional: Sequence[str] = ()
     ) -> OnDemand:
         facts = usable(model, prove_facts(model, self._options.cache))
-        selection = OnDemand(
+        return OnDemand(
             model,
             facts,
             [*optional, *offers.order],
@@ -250,8 +238,6 @@ class _Selector:
             offers.restated,
             reserve,
         )
-        selection.dropped |= self.false
-        return selection
 
     def _without_failing(self, offers: _Offers, selection: OnDemand) -> set[str]:
         """Return the lemmas that prove claims without the failing invariants that block them.

@@ -4,7 +4,7 @@ from collections.abc import Sequence
 
 from msgspec import structs
 
-from accordant.model.claims import selects_all, supporting_claims
+from accordant.model.claims import selects_all
 from accordant.options.stages import Stage
 from accordant.pipeline.proof.declarations import DERIVED, compiled_with, keep, remembered, terms_of
 from accordant.pipeline.proof.extended_proof import decide_with_derived, is_proved, try_with_derived
@@ -12,10 +12,8 @@ from accordant.pipeline.proof.stages import guesses, last_run
 from accordant.pipeline.proof.stages.state import SpecState
 from accordant.prove.effort.policy import Until
 from accordant.prove.lemmas.declaration import Declaration
-from accordant.prove.observer import Observer
 from accordant.verdict import Report
-lazy from accordant.pipeline.proof.stages import selection
-lazy from accordant.pipeline.proof.stages.selection import Selected, select
+lazy from accordant.pipeline.proof.stages.selection import select
 
 _TOO_LARGE = "No lemmas were derived from the code, which is too large for that analysis."
 
@@ -40,7 +38,6 @@ def written_proof(state: SpecState) -> None:
     if isinstance(found, Report):
         _conclude(state, found, lemmas, is_inferred=False)
     elif found.step is not None:
-        state.failure, state.has_failed = found.step, True
         state.findings.suspects |= {found.step.obligation.key}
 
 
@@ -48,22 +45,10 @@ def derived_lemmas(state: SpecState) -> None:
     """Select among the derived lemmas, and among the inferred ones of the last run."""
     if not state.needs_lemmas:
         return
-    has_failed_again = False
-
-    def between_attempts(has_failed: bool, is_excluded: bool) -> None:
-        nonlocal has_failed_again
-        has_failed_again |= has_failed
-        state.has_failed = has_failed_again or (state.failure is not None and not is_excluded)
-
-    state.selected = chosen = selection.select(
-        state.one,
-        state.options,
-        state.observer,
-        state.findings,
-        earlier=guesses.earlier_lemmas(state),
-        between_attempts=between_attempts,
+    earlier = guesses.earlier_lemmas(state)
+    state.selected = chosen = select(
+        state.one, state.options, state.observer, state.findings, earlier=earlier
     )
-    state.has_failed = not chosen.suffice
     if chosen.suffice and chosen.earlier:
         guesses.try_inferred(state, chosen.lemmas)
 
@@ -73,11 +58,7 @@ def verdicts(state: SpecState) -> None:
     if state.report is not None:
         return
     options = state.options
-    chosen = state.selected or _past_false_invariants(state)
-    # A known execution lacks the histories that a lemma may have added to the model.
-    if chosen is None or (
-        state.findings.has_violation and chosen.spec.model.symbols != state.one.model.symbols
-    ):
+    if (chosen := state.selected) is None:
         report = decide_with_derived(state.one, (), options, state.reporting, state.findings)
         _conclude(state, report, (), is_inferred=False)
         return
@@ -99,21 +80,6 @@ def verdicts(state: SpecState) -> None:
     _conclude(state, report, chosen.lemmas, is_inferred=bool(chosen.earlier))
     if state.is_decided and not options.only and not chosen.earlier:
         keep(state.one.model, chosen.lemmas, options.cache, DERIVED)
-
-
-def _past_false_invariants(state: SpecState) -> Selected | None:
-    """Select lemmas if only invariants are refuted, since the other claims may not need those."""
-    model, false = state.one.model, {one.name for one in state.findings.executions}
-    supporting = supporting_claims(model)
-    has_others = any(claim.name not in supporting for claim in model.properties)
-    is_wanted = state.options.search and Stage.DERIVED not in state.options.skipped
-    if not (is_wanted and false and false <= supporting and has_others):
-        return None
-    earlier, options = guesses.earlier_lemmas(state), state.options
-    chosen = select(
-        state.one, options, Observer(state.progress), state.findings, earlier=earlier, false=false
-    )
-    return chosen if chosen.suffice else None
 
 
 def _conclude(
