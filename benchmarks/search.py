@@ -26,13 +26,13 @@ from accordant.mutation.edits import units
 from accordant.native.build import using_cores
 from accordant.syntax.parser import parse
 
+from benchmarks.refute import LIVENESS
+
 ROOT = Path(__file__).parents[1]
 PROVED = (
     *(f"specs/{name}" for name in ("multi_paxos", "tutorial/textbook_raft", "chain_replication")),
     *(f"benchmarks/rounds/{name}" for name in ("percolator", "hotel", "billing", "citus")),
 )
-LIVENESS = ("dead_", "dequeued_", "latch_", "prevote_", "snapshot_")
-"""These broken specs violate no safety claim."""
 
 
 def edited(count: int) -> Iterator[tuple[str, Model]]:

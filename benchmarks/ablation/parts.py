@@ -66,7 +66,7 @@ def _no_compiler(*arguments: object) -> None:
 
 PARTS: Final[dict[str, Stubbed | Rows]] = {
     # Searches for counterexamples.
-    "novelty": Stubbed("modelcheck.novelty.search.NoveltySearch.violations", _empty),
+    "novelty": Stubbed("modelcheck.novelty.search.NoveltySearch.find", _none),
     "bmc": Stubbed("modelcheck.bmc.symbolic_search.SymbolicSearch.violation", _none),
     "native-scenarios": Stubbed("modelcheck.scenarios.check.seek", _no_compiler),
     "linearizability": Stubbed("modelcheck.linearizability.check.decide", _unknown),

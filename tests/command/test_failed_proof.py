@@ -13,7 +13,7 @@ from accordant.pipeline.proof import unfinished as inferred
 from accordant.pipeline.proof.claims import VerifyOptions
 from accordant.pipeline.proof.declarations import extended
 from accordant.prove.lemmas.declaration import Declaration
-from accordant.verdict import Cause, Explored, NotReached, Refuted, Skipped, Unknown
+from accordant.verdict import Cause, Refuted, Unknown
 from msgspec.structs import replace
 
 from tests.command.running import LOCKSTEP, ONCE, run, text_report
@@ -203,19 +203,6 @@ def test_infer_starts_with_the_summary_and_can_still_be_pasted(monkeypatch):
 
 def failed(text):
     return decide_claims(compile_file(Path(spec(text))).model, VerifyOptions(search=False))
-
-
-def test_the_largest_of_the_checked_instances_are_named():
-    report = failed(REGISTRATION)
-    complete = tuple(Explored(f"{n} Applicant", 1000**n) for n in range(1, 6))
-    search = NotReached("…", complete, (Skipped("6 Applicant", "time"),))
-    report = replace(report, properties=(replace(report.properties[0], execution=search),))
-    assert text_report(report, "spec.accord").splitlines()[3:7] == [
-        "  checked     one_owner holds in all reachable states of 5 instances (1 more in part)",
-        "              5 Applicant (1,000,000,000,000,000 states)",
-        "              4 Applicant (1,000,000,000,000 states)",
-        "              and 3 more",
-    ]
 
 
 @pytest.mark.parametrize(

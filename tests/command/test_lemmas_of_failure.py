@@ -60,7 +60,7 @@ def written(text):
 
 def after_inference(monkeypatch, text, found, **options):
     """Return the result of `verify` if inference ends with what is `found`."""
-    monkeypatch.setattr(inference, "_find", lambda *_: found)
+    monkeypatch.setattr(inference, "find", lambda *_: found)
     return accordant.verify(written(text), search=0.1, jobs=1, cache=False, **options)
 
 

@@ -62,7 +62,7 @@ def test_nearly_inductive_lemmas_can_be_pasted(
     (spec := tmp_path / "spec.accord").write_text(RELAY)
     failed = Found((), False, "the search made no progress", nearly=(SECOND,), exhausted=True)
     with monkeypatch.context() as patch:
-        patch.setattr(inference, "_find", lambda *arguments: failed)
+        patch.setattr(inference, "find", lambda *arguments: failed)
         output = run("verify", spec, *QUICK, "--infer-time", "5").out
         _, (document,) = printed("verify", str(spec), *QUICK, "--infer-time", "5")
     assert document["failure"]["additions"] == [{"name": "second", "text": SECOND.text}]
@@ -77,7 +77,7 @@ def test_a_refuted_claim_does_not_make_another_lack_an_invariant(tmp_path: Path)
     spec.write_text(RELAY + "safety idle: not requested Go\n")
     output = run("verify", spec, "--jobs", "1").out
     assert "idle is violated by this execution" in output
-    assert "so caused may be true or false" in output
+    assert "add `--only caused`" in output
     assert "needs another invariant" not in output
     assert "does not preserve caused" not in output
 
@@ -93,7 +93,7 @@ def test_the_end_of_inference_is_announced_while_the_search_goes_on(
         events.append("infer")
         return Found((), False, "the search made no progress", exhausted=True)
 
-    monkeypatch.setattr(inference, "_find", find)
+    monkeypatch.setattr(inference, "find", find)
     monkeypatch.setattr(inference.Beside, "has_ended", False)
     monkeypatch.setattr(inference.Beside, "wait", lambda self, *limits: events.append("wait"))
     monkeypatch.setattr(inference.Beside, "catch_up", lambda self, work: None)

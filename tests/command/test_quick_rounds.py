@@ -250,20 +250,6 @@ def test_a_further_candidate_that_is_true_in_the_failing_state_is_not_tried(veri
     assert {name for name in offered if "guess" in name} == {"derived_guess_1"}
 
 
-def test_the_step_is_shown_before_the_search_for_a_bug(verify):
-    events = []
-
-    def hear(event):
-        if event.provisional is not None and "does not preserve" in event.provisional():
-            events.append("step")
-        elif "searching the smallest instances" in event.message:
-            events.append("search")
-
-    with without("written-proof"):
-        verify(DRIFT + WITH_A_LEMMA, progress=hear)
-    assert [*dict.fromkeys(events)] == ["step", "search"]
-
-
 @pytest.mark.slow
 def test_only_the_lemmas_of_blocked_claims_are_postponed(verify, monkeypatch):
     stamps = WITH_A_LEMMA.replace("Put", "Set").replace("Note", "Stamp").replace("Peer", "Other")

@@ -275,10 +275,9 @@ def test_the_page_has_the_warnings_and_says_why_a_claim_is_left_open() -> None:
     spec = STUCK.replace("finish: done", "finish when asked: done") + claims
     Path("stuck.accord").write_text(spec, "utf-8")
     assert run("verify", "stuck.accord", "--jobs", "1", "--report", "report.html").code == 1
-    warning, note = (one for one in part()["remarks"] if not one.startswith("Assumed"))
+    (warning,) = (one for one in part()["remarks"] if not one.startswith("Assumed"))
     assert warning.startswith("Warning W104 in line 6: a crash disarms timer `finish`")
-    assert note.startswith("The searches stop when a claim is refuted, so in_order may be true or")
-    assert "`--only in_order`" in " ".join(note.split())
+    assert part()["figures"]["not checked"] == "1"
 
 
 @pytest.mark.slow
@@ -298,7 +297,7 @@ def test_a_refuted_spec_counts_claims_and_blames_no_true_one() -> None:
     Path("payment.accord").write_text(fixed.replace("        if order in charged: return\n", ""))
     run("verify", "payment.accord", "--jobs", "1", "--report", "report.html")
     (part,) = read()["parts"]
-    assert part["figures"] == {"claims": "2", "refuted": "1", "not proved": "1"}
+    assert part["figures"] == {"claims": "2", "refuted": "1", "not checked": "1"}
     (shown,) = part["executions"]
     assert "twice: in step 2, and again in step 3" in shown["because"][-1]
     assert "timed out, although it ran" in shown["steps"][1]["event"]

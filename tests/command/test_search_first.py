@@ -199,7 +199,7 @@ def test_a_limit_of_two_does_not_hide_a_bug_that_needs_four_identifiers():
 def test_shortening_removes_useless_elections_and_voters(seed):
     path = ROOT / "benchmarks/broken/valkey_bug.accord"
     result = accordant.verify(path, jobs=1, cache=False, seed=seed)
-    assert len(result.claim("yields_to_newer").counterexample.steps) == 11
+    assert len(result.counterexample.steps) == 11
 
 
 PINGS = """protocol Pings

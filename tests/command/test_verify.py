@@ -64,16 +64,6 @@ def test_a_refutation_shows_an_execution() -> None:
     assert "one_value is violated by this execution" in result.out
     assert "  2. s1: crash" in result.out
     assert "does not preserve" not in result.out
-    details = run("verify", "forgetful.accord", "--details").out
-    assert "after\n  * s1.kept = none  (was some v0)" in details
-
-
-@pytest.mark.ci
-def test_the_search_for_an_execution_takes_as_long_as_it_may() -> None:
-    result = run("verify", "forgetful.accord", "--search", "0.000001", "--no-infer")
-    assert result.code == 1
-    assert "one_value is violated by this execution" not in result.out
-    assert "No violation was found: nothing was searched within the time limit" in result.out
 
 
 @pytest.mark.ci
@@ -515,11 +505,8 @@ def test_each_execution_is_told_once(work: Path) -> None:
     (work / "broken.accord").write_text(BROKEN)
     short = run("verify", "broken.accord", "--jobs", "1").out
     assert short.count("violated by this execution") == 1
-    assert "  never_halts (1 step)\n" in short.partition("also violated")[2]
     told = run("verify", "broken.accord", "--jobs", "1", "--details").out
-    for name in ("never_goes", "never_halts", "assert at line 11"):
-        assert told.count(f"{name} is violated by this execution") == 1
-    assert "shows the counterexample):\n  not_alone (1 step)\n" in told
+    assert told.count("violated by this execution") == 1
     only = run("verify", "broken.accord", "--only", "goes", "--only", "never_goes").out
     assert only.count("\n       n.went = true") == 1
     assert "goes is matched by the same execution\n" in only

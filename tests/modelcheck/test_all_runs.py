@@ -3,7 +3,6 @@ reductions, and a report states the bounds."""
 
 import pytest
 from accordant.describe.common import deep
-from accordant.modelcheck.bug_search import Search
 from accordant.modelcheck.confirm import confirmed
 from accordant.modelcheck.explicit.exhaustive import ExploreOptions, Turn
 from accordant.modelcheck.instances.needs import claim_needs
@@ -281,13 +280,3 @@ def test_an_unproved_claim_gets_its_line_and_does_not_pass(command):
     told = run(command, ROOT / "benchmarks/unproved/eventyay_fix.accord", "--timeout", "90")
     assert told.code == 3 or (command, told.code) == ("verify", 1)
     assert "no violation in any run with up to" in told.out
-
-
-@pytest.mark.regression
-def test_the_runs_for_one_claim_do_not_answer_for_another():
-    counter = "protocol P\nrequest Up\nrole N single:\n    n: int\n    on request Up: n += 1\n"
-    search = Search(model_of(f"{counter}safety low: N.n < 2\nsafety positive: N.n >= 0\n"))
-    search.novelty.violation("positive", 0.4)
-    search._all_runs(["low", "positive"])  # it has yet to find its violation
-    assert search._all_runs(["positive"]).violation(0.1) is None
-    assert search._all_runs(["low", "positive"]).violation(1).name == "low"

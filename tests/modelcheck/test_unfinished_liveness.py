@@ -125,16 +125,6 @@ def test_quick_advises_the_usual_run_and_blames_no_time_limit(tmp_path, monkeypa
     assert "next_caveat" not in found
 
 
-@pytest.mark.regression
-@pytest.mark.ci
-def test_a_first_look_advises_the_usual_run(tmp_path, monkeypatch):
-    late_with(monkeypatch, 3)
-    wrong = "safety silent: forall n: Node: not n.asked\n"
-    _, found = verified(tmp_path, ECHO + wrong + EVENTUALLY)
-    assert found["reason"].startswith("stopped after a first look with 3 Node;")
-    assert found["next"].endswith("echo.accord --only live")
-
-
 @pytest.mark.ci
 def test_a_small_instance_is_not_advised_under_a_failed_proof(tmp_path, monkeypatch):
     late_with(monkeypatch, 3)

@@ -145,4 +145,4 @@ def test_a_faulty_node_sends_a_broadcast_message_to_one_node(link: str, tmp_path
     path.write_text(BROADCAST.format(link=link))
     result = accordant.verify(path, jobs=1)
     assert result.claim("of_all").status == "refuted"
-    assert result.claim("of_correct").status == "proved"
+    assert accordant.verify(path, jobs=1, only="of_correct").status == "proved"

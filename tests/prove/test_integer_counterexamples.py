@@ -58,7 +58,7 @@ def test_a_wrong_twin_has_a_counterexample_to_induction(twin: Twin) -> None:
 def test_a_correct_spec_has_no_violating_execution(name: str) -> None:
     bounded = search(model_of(text_of(name)), 3)
     assert bounded.violation(None, Deadline(60)) is None
-    assert bounded.is_complete(None)
+    assert "up to 3 steps" in bounded.describe(None)
 
 
 @pytest.mark.slow

@@ -35,7 +35,7 @@ def refuted(directory, text, **options):
         (
             "votes[true, v] += self\nif self in votes[true, none]: output Chose(none)",
             CHOSEN,
-            ["n1.votes[true, none] = {n1}", "false for x = none,"],
+            [".votes[true, none] = {n", "false for x = none,"],
         ),
         (
             "if v is none: output Chose(v)",

@@ -197,7 +197,7 @@ def test_a_pass_says_that_it_is_no_proof(tmp_path):
 def test_an_undecided_assertion_leaves_a_selected_claim_unknown(tmp_path, monkeypatch):
     monkeypatch.setattr(exercised, "_with_branches", lambda *_: None)
     text = without_amounts(batch("open")).replace(
-        "        open -=", "        assert size(open) <= 20\n        open -="
+        "        open -=", "        assert size(open) <= 200\n        open -="
     )
     result = verified(tmp_path, text, only=["settled"])
     claim = claim_of(result)
@@ -209,5 +209,5 @@ def test_an_undecided_assertion_leaves_a_selected_claim_unknown(tmp_path, monkey
 def test_an_assertion_in_another_handler_of_the_node_counts_too(tmp_path, monkeypatch):
     monkeypatch.setattr(exercised, "_with_branches", lambda *_: None)
     text = without_amounts(batch("open")).replace("role Worker", "request Count\nrole Worker")
-    text = text.replace("eventually", "    on request Count: assert size(open) <= 20\neventually")
+    text = text.replace("eventually", "    on request Count: assert size(open) <= 200\neventually")
     assert claim_of(verified(tmp_path, text, only=["settled"]))["cause"] == "may_raise"

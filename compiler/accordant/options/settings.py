@@ -130,7 +130,7 @@ class VerifySettings(ProofSettings):
     )
     search: float | None = option(
         SECONDS,
-        "search for a bug for about this long, counted in work (default: as long as inference)",
+        "search for a bug for about this long, counted in work (default: by the spec's size)",
     )
     infer: bool = option(FLAG, "do not infer missing invariants", True)
     infer_time: float | None = option(

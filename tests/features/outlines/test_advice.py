@@ -72,7 +72,7 @@ def test_only_lemmas_without_answers_and_late_calls_are_offered():
 @pytest.mark.slow
 def test_a_failed_inference_points_to_outlines(failure, monkeypatch):
     found = Found((), False, "time ran out", out_of_time=True, nearly=BOOKKEEPING)
-    monkeypatch.setattr(inference, "_find", lambda *arguments: found)
+    monkeypatch.setattr(inference, "find", lambda *arguments: found)
     failed = failure(INTERFERENCE, infer_time=5)
     assert "additions" not in failed
     assert "`accordant guide prove-a-service`" in failed["advice"]

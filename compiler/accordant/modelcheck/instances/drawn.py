@@ -90,9 +90,9 @@ class Draws:
         for plan in self._plans:
             yield from self._with_parameters(self._sizes(plan), ())
 
-    def draw(self, rng: Random) -> Drawn | None:
+    def draw(self, rng: Random, may_be_large: bool = True) -> Drawn | None:
         """Return an instance, or None if the spec's assumptions exclude the one that was drawn."""
-        if rng.random() >= _LARGE:
+        if not may_be_large or rng.random() >= _LARGE:
             (plan,) = rng.choices(self._plans, self._weights)
             scope = self._draw_parameters(self._sizes(plan), _FEW, rng)
             return scope and Drawn(scope, is_large=False)

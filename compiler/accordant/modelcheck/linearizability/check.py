@@ -50,6 +50,7 @@ from accordant.modelcheck.linearizability.slots import (
     with_losses,
     with_slots,
 )
+from accordant.modelcheck.novelty.search import NoveltySearch
 from accordant.modelcheck.replay import is_broken, replay
 from accordant.modelcheck.scenarios import check as scenarios
 from accordant.modelcheck.shortening import shortened
@@ -296,7 +297,9 @@ class _Survey:
         needs |= {sort.name: count for sort in identifier_sorts(self._model, self._claim)}
         derived = with_slots(self._model, self._claim, count)
         growing = {n: size for n, size in needs.items() if n not in self._sizes}
-        search = Search(derived, SearchOptions(seed=seed, sizes=self._sizes), [growing])
+        # So few operations cannot use many values.
+        novelty = NoveltySearch(derived, [growing], seed, self._sizes, draws_large=False)
+        search = Search(derived, SearchOptions(seed=seed, sizes=self._sizes), [growing], novelty)
         obstacle = "that search has failed"
         with heuristic("the deep search"):
             if (found := search.find([self._claim.name], _DEEP_WORK)) is not None:

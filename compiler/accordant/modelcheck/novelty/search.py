@@ -55,14 +55,14 @@ _COMPILING, _PER_ACTION = 0.1, 0.01
 _LEAST_OTHERS, _OTHERS = 0.1, 0.4
 """The work for finding a violation again: half that of the search, within these limits."""
 
-_SHORT, _TRIES = 8, 3
+_SHORT, _TRIES = 2, 3
 """An execution with more steps is found again, until so many others have been no shorter."""
 
 _DRAWS: Final = 100
 """After so many draws, a further instance is unlikely to show anything new."""
 
-_ENOUGH: Final = 60_000
-"""The steps after which a large instance is left too, once the small ones are exhausted."""
+_ENOUGH: Final = 300_000
+"""Once the small instances are exhausted, the large ones get so many steps together."""
 
 _CONSTANTS: Final = 0.2
 """The most work for the initial states of a large instance."""
@@ -105,6 +105,8 @@ class NoveltySearch:
         sizes: Mapping[str, int] = {},
         instances: Sequence[Instance] | None = None,
         script: Script | None = None,
+        *,
+        draws_large: bool = True,
     ) -> None:
         """`hints`: sizes that a bug needs. `sizes`: fixed ones. `instances`: in place of draws."""
         self.model = model
@@ -117,7 +119,7 @@ class NoveltySearch:
         self._hints, self._sizes, self._is_given = tuple(hints), sizes, instances is not None
         self._instances = [*(instances or ())]
         self._drawn: dict[Scope, Instance] = {}
-        self._draw_count = 0
+        self._draw_count, self._draws_large = 0, draws_large
         self._rng = Random(seed)
         self._begun: set[Instance] = set()
         self._script = script
@@ -161,7 +163,14 @@ class NoveltySearch:
         if self.obstacle is not None and self.work >= _WITHOUT:
             return True
         has_drawn = self._is_given or self._draw_count >= _DRAWS
-        return bool(self._turns) and has_drawn and all(map(_has_ended, self._instances))
+        return bool(self._turns) and has_drawn and self._is_exhausted
+
+    @property
+    def _is_exhausted(self) -> bool:
+        """Whether the instances so far have nothing new. A large one may never run out of it."""
+        left = [one for one in self._instances if one.exhausted < _EXHAUSTED and one.starts != []]
+        large_steps = sum(one.steps for one in self._instances if one.is_large)
+        return all(one.is_large and large_steps >= _ENOUGH for one in left)
 
     @property
     def bound(self) -> DeepBound | None:
@@ -322,7 +331,7 @@ class NoveltySearch:
         while True:
             self._draw()
             can_draw = not self._is_given and self._draw_count < _DRAWS
-            if can_draw and all(map(_has_ended, self._instances)):
+            if can_draw and self._is_exhausted:
                 continue
             for instance in sorted(self._instances, key=lambda one: one.due):
                 if self._starts(instance, deadline) and (not names or instance.open(names)):
@@ -337,7 +346,7 @@ class NoveltySearch:
         if not self._draw_count and (likeliest := next(self._draws.small(), None)) is not None:
             first = self._instance(likeliest)
             first.is_first, first.weight = True, 1.0
-        elif (drawn := self._draws.draw(self._rng)) is not None:
+        elif (drawn := self._draws.draw(self._rng, self._draws_large)) is not None:
             self._instance(*drawn).weight += 1
         self._draw_count += 1
 
@@ -436,11 +445,6 @@ class NoveltySearch:
 
     def _result(self, library: Library, point: Any) -> Found | None:
         return self.certain(library.violation(point))
-
-
-def _has_ended(instance: Instance) -> bool:
-    is_enough = instance.is_large and instance.steps >= _ENOUGH
-    return is_enough or instance.exhausted >= _EXHAUSTED or instance.starts == []
 
 
 def _scope_of(model: Model, scope: Scope, trace: Trace) -> Scope:

@@ -58,8 +58,6 @@ FIRST_CHECK = 10.0
 _FIRST_SHARE = 1 / 3
 """Of the time that is left, so much may go into all liveness checks until then."""
 
-_LIVENESS_IF_UNSAFE = 2.0
-"""The work for all liveness claims once a property is refuted, unless the options ask for one."""
 
 _POSSIBLE_SHARE = 2.0
 """Visiting all states takes more work than a search: so many times as much is allowed."""
@@ -109,9 +107,7 @@ class Liveness:
     @cached_property
     def _is_brief(self) -> bool:
         """Whether the report fails whatever these claims do, and they get only a glance."""
-        if self._policy.liveness_if_unproved < inf and self._failures:
-            return True
-        return "refuted" in self._failures and not (self._options.only or self._options.sizes)
+        return self._policy.liveness_if_unproved < inf and bool(self._failures)
 
     @cached_property
     def _handler_sizes(self) -> HandlerSizes:
@@ -120,13 +116,10 @@ class Liveness:
     def _limits(self) -> tuple[float, float]:
         """Return the work and seconds for one liveness check: less if safety is not proved."""
         most = _POSSIBLE_SHARE * self._options.search_seconds
-        statuses = self._failures
         count = len(self._model.possibilities) + len(self._model.eventualities)
-        if "refuted" in statuses and count and not (self._options.only or self._options.sizes):
-            return min(most, _LIVENESS_IF_UNSAFE / count), self._induction.left
-        if self._is_brief and statuses == {"unknown"}:
+        if self._is_brief:
             return min(most, self._policy.liveness_if_unproved), self._induction.left
-        if statuses == {"unknown"} and count and not self._options.resumes_liveness:
+        if self._failures and count and not self._options.resumes_liveness:
             return min(most, FIRST_CHECK), self._induction.left * _FIRST_SHARE / count
         return most, self._induction.left
 

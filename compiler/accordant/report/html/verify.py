@@ -125,7 +125,7 @@ def _liveness_assumptions(data: Verification) -> Iterator[str]:
 def _figures(data: Verification) -> dict[str, str]:
     """Return the number of the spec's own claims, in all and by verdict."""
     own = [one for one in data.verdicts() if not isinstance(one, Fact) or data.states(one)]
-    verdicts = Counter("not proved" if one.status == "unknown" else one.status for one in own)
+    verdicts = Counter(map(status_text, own))
     counted = {"claim" if len(own) == 1 else "claims": len(own), **verdicts}
     return {name: f"{count:,}" for name, count in counted.items()}
 

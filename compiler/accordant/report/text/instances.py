@@ -7,10 +7,12 @@ from accordant.document.common import AllRuns, DeepSearch, Event, Exclusion, Exe
 from accordant.document.proofs import (
     Assumption,
     Explored,
+    Fact,
     Linearizability,
     ModelChecked,
     Operation,
     Property,
+    Scenario,
     Skipped,
     Verification,
 )
@@ -138,8 +140,8 @@ def only_checked(claims: Sequence[ModelChecked]) -> str:
     )
 
 
-def status_text(one: Property) -> str:
-    """Return the verdict on a property in a word or two."""
+def status_text(one: Fact | Property | ModelChecked | Scenario) -> str:
+    """Return the verdict on a claim in a word or two."""
     if one.status != "unknown":
         return one.status
     return NOT_CHECKED if one.cause == "not_checked" else "not proved"

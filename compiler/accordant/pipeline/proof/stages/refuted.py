@@ -8,7 +8,7 @@ from accordant.heuristics import ReplayError
 from accordant.model.claims import assertions_of, selects_all
 from accordant.model.system import Model
 from accordant.modelcheck.confirm import confirmed
-from accordant.modelcheck.replay import is_broken, violations
+from accordant.modelcheck.replay import broken_assertions, is_broken, violations
 from accordant.pipeline.proof.stages.state import SpecState, with_answers
 from accordant.pipeline.proof.time_limit import undecided
 from accordant.verdict import (
@@ -69,7 +69,7 @@ def _unchecked(result: PropertyResult) -> PropertyResult:
 
 
 def _executions(state: SpecState) -> Iterator[Reachable]:
-    """Yield the violations. They come last, after those of other claims at their ends."""
+    """Yield the violations. Those that were searched for come last, and so replace the others."""
     model = state.one.model
     found = [*(state.search.executions if state.search else ())]
     for result in state.findings.scenarios:
@@ -81,9 +81,17 @@ def _executions(state: SpecState) -> Iterator[Reachable]:
 
 
 def _others(model: Model, found: Reachable) -> Iterator[Reachable]:
-    names = {claim.name for claim in (*model.properties, *assertions_of(model))}
-    for name in sorted(names.intersection(violations(model, found.trace)) - {found.name}):
-        if is_broken(model, name, found.trace):
-            yield confirmed(
-                model, replace(found, name=name, bound=f"{found.bound} for {found.name}")
-            )
+    """Yield the other claims that an execution violates at its end, and assertions on its way.
+
+    Shortening may have left a step in which the code raises, although the model continues.
+    """
+    whole, bound = found.trace, f"{found.bound} for {found.name}"
+    claims = {claim.name for claim in (*model.properties, *assertions_of(model))} - {found.name}
+    parts = [(whole, violations(model, whole))]
+    for end, step in reversed([*enumerate(whole.steps, 1)]):
+        part = replace(whole, states=whole.states[: end + 1], steps=whole.steps[:end])
+        parts.append((part, broken_assertions(whole.states[end - 1], step)))
+    for trace, names in parts:
+        for name in sorted(names & claims):
+            if is_broken(model, name, trace):
+                yield confirmed(model, Reachable(name, trace, bound))
