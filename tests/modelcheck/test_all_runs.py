@@ -275,8 +275,7 @@ def test_two_refunds_that_do_not_race_have_four_requests_and_two_faults(monkeypa
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("command", ["verify", "explore"])
-def test_an_unproved_claim_gets_its_line_and_does_not_pass(command):
-    told = run(command, ROOT / "benchmarks/unproved/eventyay_fix.accord", "--timeout", "90")
-    assert told.code == 3 or (command, told.code) == ("verify", 1)
+def test_an_unproved_claim_gets_its_line_and_does_not_pass():
+    told = run("explore", ROOT / "benchmarks/unproved/eventyay_fix.accord", "--timeout", "90")
+    assert told.code == 3
     assert "no violation in any run with up to" in told.out

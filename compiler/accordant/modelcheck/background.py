@@ -249,6 +249,10 @@ def main() -> None:
             target.flush()
             due = Deadline(_REPORTS)
 
+        def report() -> None:
+            if due.remaining <= 0:
+                send()
+
         def run() -> None:
             nonlocal is_early
             work = min(question.work, work_of_steps(EARLY_STEPS))
@@ -260,7 +264,7 @@ def main() -> None:
                 found = search.find(question.names, question.work - novelty.work)
             send([*_shown(search, found, question)] if found else ())
 
-        novelty.on_turn = lambda: due.remaining <= 0 and send()
+        novelty.on_turn = report
         signal.signal(signal.SIGTERM, lambda *_: sys.exit())  # so that the C compiler ends too
         try:
             with heuristic("the search for a counterexample"):

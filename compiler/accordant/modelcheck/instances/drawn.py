@@ -95,7 +95,7 @@ class Draws:
         if not may_be_large or rng.random() >= _LARGE:
             (plan,) = rng.choices(self._plans, self._weights)
             scope = self._draw_parameters(self._sizes(plan), _FEW, rng)
-            return scope and Drawn(scope, is_large=False)
+            return None if scope is None else Drawn(scope, is_large=False)
         small = self._sizes(rng.choice(self._plans[:2]))
         many, sizes, values = rng.choice(_MANY), dict(small), {*rng.choice(self._growing)}
         if self._roles and rng.random() < _OF_NODES:
