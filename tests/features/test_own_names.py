@@ -144,7 +144,8 @@ def test_a_variable_called_phase_is_built(tmp_path):
 def test_a_variable_called_phase_is_not_the_nodes_phase(tmp_path):
     (tmp_path / "commit.accord").write_text(COMMIT.replace("durable ", ""))
     result = accordant.verify(tmp_path / "commit.accord", jobs=1, cache=False, quick=True)
-    assert [result.claim(name).status for name in ("final", "lost")] == ["refuted", "proved"]
+    assert result.claim("final").status == "refuted"
+    assert accordant.verify(tmp_path / "commit.accord", jobs=1, only="lost").status == "proved"
 
 
 def test_the_reference_lists_the_reserved_names():

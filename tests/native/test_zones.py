@@ -4,7 +4,6 @@ from pathlib import Path
 
 import accordant
 import pytest
-from accordant.deadline import Deadline
 from accordant.finite.domains.clock_taint import timed_symbols
 from accordant.finite.steps.priority import HandlerPriority
 from accordant.finite.steps.successors import machine
@@ -316,7 +315,7 @@ def test_a_handler_that_needs_many_exact_ticks_is_seen_enabled() -> None:
     text = text_of("heartbeat", "within 50", "within 60", invariants=False)
     search = Search(model_of(text))
     name = "Monitor.on_timeout_silence"
-    assert search._taken_in_time([name], Deadline(120)) == {name}
+    assert name in search.find_enabled(5)[0]
 
 
 @pytest.mark.slow

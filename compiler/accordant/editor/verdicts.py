@@ -138,7 +138,7 @@ def claims(protocol: tree.Protocol, found: Mapping[str, Verdict]) -> Iterator[tu
     """Yield the name and place of each claim on which `verify` gives a verdict.
 
     An outline has several verdicts. Of those that were `found`, the most telling one stands for it.
-    Other assertions, which include implicit ones, are shown only if they are not proved.
+    Other assertions, which include implicit ones, are shown only if they may fail.
     """
     for declaration in protocol.declarations:
         if declaration.span.source.path != protocol.span.source.path:
@@ -156,7 +156,11 @@ def claims(protocol: tree.Protocol, found: Mapping[str, Verdict]) -> Iterator[tu
                 yield min(own, key=lambda name: _rank(found[name])), node.span
     source = protocol.name.span.source
     for name, verdict in found.items():
-        if verdict.line and not outline_of(name) and not verdict.title.startswith("proved"):
+        if (
+            verdict.line
+            and not outline_of(name)
+            and not verdict.title.startswith(("proved", NOT_CHECKED))
+        ):
             yield name, Span(source, verdict.line, 1, verdict.line, 1)
 
 

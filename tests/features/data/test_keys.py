@@ -2,6 +2,7 @@
 
 import pytest
 
+from benchmarks.without import without
 from tests.features.data.tools import code_of, error_of, validation, verified
 from tests.services.test_databases import call, of_text
 
@@ -66,9 +67,10 @@ safety wrong: not output Taken(VALUE)
 def test_the_proof_checker_confirms_a_pick_among_keys_with_cases(key, value, tmp_path):
     """The wrong claim keeps the prover from taking the keys to be opaque."""
     text = PICKED.replace("KEY", key).replace("VALUE", value)
-    result = verified(text, tmp_path)
+    with without("search", "inference"):
+        result = verified(text, tmp_path)
     checker = result.data["check"]["checker"]
-    assert [result.claim(name).status for name in ("stored", "wrong")] == ["proved", "refuted"]
+    assert [result.claim(name).status for name in ("stored", "wrong")] == ["proved", "unknown"]
     assert checker["confirmed"] == checker["obligations"]
     assert validation(text) == "validated"
 

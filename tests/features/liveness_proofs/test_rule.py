@@ -5,6 +5,8 @@ import pytest
 from accordant.diagnostics import Source, SpecError
 from accordant.frontend import compile_source
 
+from benchmarks.without import without
+
 HANDSHAKE = """protocol Handshake
 
 message Hello
@@ -237,7 +239,8 @@ def test_selecting_a_proof_infers_the_invariants_that_the_spec_needs(tmp_path):
 @pytest.mark.ci
 def test_a_proof_uses_no_unproved_invariant(tmp_path):
     text = FALSE["sent once"] + "invariant wrong: forall c: Client: c.joined\n"
-    found = claim(tmp_path, text)
+    with without("search", "inference"):
+        found = claim(tmp_path, text)
     assert (found["status"], found["proof"]["failure"]) == ("unknown", "`wrong` is not proved")
     assert found["next"].endswith("spec.accord --only joins")
 

@@ -43,6 +43,7 @@ class Instance:
     starts: Sequence[Structure] | None = None
     path: Sequence[Step] = ()
     work: float = 0.0
+    turns: int = 0
     steps: int = 0
     exhausted: int = 0
     untaken: float = 0.0

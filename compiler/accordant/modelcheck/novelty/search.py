@@ -168,7 +168,7 @@ class NoveltySearch:
     @property
     def _is_exhausted(self) -> bool:
         """Whether the instances so far have nothing new. A large one may never run out of it."""
-        left = [one for one in self._instances if one.exhausted < _EXHAUSTED and one.starts != []]
+        left = [one for one in self._instances if not _has_ended(one)]
         large_steps = sum(one.steps for one in self._instances if one.is_large)
         return all(one.is_large and large_steps >= _ENOUGH for one in left)
 
@@ -336,7 +336,7 @@ class NoveltySearch:
             for instance in sorted(self._instances, key=lambda one: one.due):
                 if self._starts(instance, deadline) and (not names or instance.open(names)):
                     return instance
-                instance.exhausted = _EXHAUSTED
+                instance.exhausted, instance.turns = _EXHAUSTED, len(instance.starts or ())
             if not can_draw:
                 return None
 
@@ -377,10 +377,11 @@ class NoveltySearch:
         self._begun.add(instance)
         inputs.renew(instance.scope.parameters)
         # The first has most Byzantine nodes, but all its nodes have the same constants.
-        is_first = not instance.steps or (self.model.byzantine and rng.random() < 0.5)
-        start = starts[0] if is_first else rng.choice(starts)
-        if instance.steps and not self._is_given and rng.random() < 0.7:
+        is_repeated = self.model.byzantine and instance.turns >= len(starts) and rng.random() < 0.5
+        start = starts[0 if is_repeated else instance.turns % len(starts)]
+        if instance.turns and not self._is_given and rng.random() < 0.7:
             start = with_drawn_constants(self.model, start, inputs, rng)
+        instance.turns += 1
         return self.in_search(start)
 
     def _walks(self, instance: Instance, names: Sequence[str]) -> Found | None:
@@ -445,6 +446,13 @@ class NoveltySearch:
 
     def _result(self, library: Library, point: Any) -> Found | None:
         return self.certain(library.violation(point))
+
+
+def _has_ended(instance: Instance) -> bool:
+    """Whether searches from each of its initial states have run out of novel states."""
+    if instance.starts is None or instance.turns < len(instance.starts):
+        return False
+    return not instance.starts or instance.exhausted >= _EXHAUSTED
 
 
 def _scope_of(model: Model, scope: Scope, trace: Trace) -> Scope:
