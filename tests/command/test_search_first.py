@@ -187,6 +187,27 @@ def test_a_limit_on_identifiers_need_not_be_scaled_down(tmp_path, limit):
     assert verify(tmp_path, SEATS.format(limit=limit), infer=False).status == "refuted"
 
 
+BATCHES = """protocol Batches
+request Stage
+request Flush
+request Drop
+role Writer single:
+    staged: int
+    lost: bool
+    on request Stage: staged += 1
+    on request Drop: staged := 0
+    on request Flush:
+        if staged > 100: lost := true
+        staged := 0
+safety whole: not Writer.lost
+"""
+
+
+@pytest.mark.ci
+def test_a_batch_is_filled_although_every_other_step_empties_it(tmp_path):
+    assert verify(tmp_path, BATCHES, quick=True).status == "refuted"
+
+
 @pytest.mark.ci
 @pytest.mark.regression
 def test_a_limit_of_two_does_not_hide_a_bug_that_needs_four_identifiers():

@@ -90,6 +90,19 @@ class Draws:
         for plan in self._plans:
             yield from self._with_parameters(self._sizes(plan), ())
 
+    def with_fewer_nodes(self, scope: Scope) -> list[Scope]:
+        """Return instances like one, with fewer voters or fewer other nodes; the smallest first."""
+        found: dict[Scope, None] = {}
+        for roles in (self._voters.intersection(self._roles), {*self._roles} - self._voters):
+            for most in range(1, min(3, max(map(scope.size, roles), default=1))):
+                fewer = tuple(
+                    (n, min(size, most) if n in roles else size) for n, size in scope.sizes
+                )
+                sizes = enlarged(self._model, fewer, self._least)
+                same = self._with_parameters(sizes, scope.parameters)
+                found |= dict.fromkeys((same or self._with_parameters(sizes, ()))[:1])
+        return [one for one in found if one.sizes != scope.sizes]
+
     def draw(self, rng: Random, may_be_large: bool = True) -> Drawn | None:
         """Return an instance, or None if the spec's assumptions exclude the one that was drawn."""
         if not may_be_large or rng.random() >= _LARGE:
@@ -132,12 +145,9 @@ class Draws:
         return sizes
 
     def _draw_parameters(self, sizes: _Named, values: Sequence[int], rng: Random) -> Scope | None:
-        """Greater parameters of thresholds mean more faults, and so are likelier."""
         drawn = tuple((name, rng.choice(values)) for name in self._integers)
         allowed = self._with_parameters(sizes, drawn) or self._with_parameters(sizes, ())
-        if not allowed:
-            return None
-        return allowed[0] if rng.random() < 0.5 else rng.choice(allowed)
+        return rng.choice(allowed) if allowed else None
 
     def _with_parameters(self, sizes: _Named, parameters: _Named) -> list[Scope]:
         if (sizes, parameters) not in self._allowed:

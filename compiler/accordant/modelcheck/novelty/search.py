@@ -28,10 +28,15 @@ from accordant.model.system import Model, Ticked
 from accordant.model.term import Symbol
 from accordant.modelcheck.handlers import handlers
 from accordant.modelcheck.instances.drawn import Draws
-from accordant.modelcheck.instances.enumeration import with_fewer_voters
 from accordant.modelcheck.instances.needs import Needs, claim_needs
 from accordant.modelcheck.instances.scope import Scope
-from accordant.modelcheck.novelty.executions import Found, execution, is_certain, with_fewer_steps
+from accordant.modelcheck.novelty.executions import (
+    Found,
+    execution,
+    is_certain,
+    step_to,
+    with_fewer_steps,
+)
 from accordant.modelcheck.novelty.instances import Instance, initial_states, with_drawn_constants
 from accordant.modelcheck.novelty.stepper import Stepper
 from accordant.modelcheck.novelty.walks import FAULTS, walk
@@ -55,8 +60,14 @@ _COMPILING, _PER_ACTION = 0.1, 0.01
 _LEAST_OTHERS, _OTHERS = 0.1, 0.4
 """The work for finding a violation again: half that of the search, within these limits."""
 
-_SHORT, _TRIES = 2, 3
-"""An execution with more steps is found again, until so many others have been no shorter."""
+_SMALLER: Final = 0.035
+"""Of that, the work for each instance with fewer nodes."""
+
+_SHORT, _TRIES = 4, 3
+"""An execution of a greater `_length` is found again, until so many others have been no shorter."""
+
+_PER_DRAW: Final = 0.02
+"""A turn with more work than this is followed by more draws than one."""
 
 _DRAWS: Final = 100
 """After so many draws, a further instance is unlikely to show anything new."""
@@ -251,23 +262,30 @@ class NoveltySearch:
     def _among_others(self, found: Found) -> Found:
         """Return the shortest of some violations of one claim. Each may have its own detour.
 
-        Fewer voters need fewer steps for each quorum, so those instances come first.
+        Fewer nodes are easier to follow, and need fewer steps for a quorum, so they come first.
         """
         deadline = allowance(min(_OTHERS, max(_LEAST_OTHERS, self.work / 2)))
-        names, scope = [found.point.broken or ""], found.instance.scope
-        *smaller, _ = [scope] if self._is_given else with_fewer_voters(self.model, scope)
-        fixed = Scope((*self._sizes.items(),))
-        waiting = [self._instance(one) for one in smaller if fixed.is_within(one)]
+        names = [found.point.broken or ""]
+        for scope in () if self._is_given else self._draws.with_fewer_nodes(found.instance.scope):
+            if scope.is_within(found.instance.scope) and _length(found) > _SHORT:
+                other = self._first_found(
+                    names, deadline.after_work(_SMALLER), self._instance(scope)
+                )
+                found = min(other or found, found, key=_length)
         tries = 0
-        while deadline.remaining > 0 and tries < _TRIES and len(found.point.path()) > _SHORT:
-            other = self._turn(names, deadline, waiting.pop(0) if waiting else None)
-            if not isinstance(other, Found):
-                tries += _TRIES * (not other and not waiting)
-            elif len(other.point.path()) < len(found.point.path()):
-                found, tries, waiting = other, 0, []
-            else:
-                tries += 1
+        while tries < _TRIES and _length(found) > _SHORT:
+            if (other := self._first_found(names, deadline)) is None:
+                break
+            found, tries = (other, 0) if _length(other) < _length(found) else (found, tries + 1)
         return found
+
+    def _first_found(
+        self, names: Sequence[str], deadline: Deadline, only: Instance | None = None
+    ) -> Found | None:
+        while deadline.remaining > 0:
+            if (found := self._turn(names, deadline, only)) is not True:
+                return found or None
+        return None
 
     def in_model(self, found: Found) -> tuple[Scope, Reachable]:
         """Return the model's execution to a violation, with its instance. Raises `ReplayError`."""
@@ -328,6 +346,8 @@ class NoveltySearch:
 
         Each draw adds to the weight of an instance. So a slow or exhausted one gets fewer turns.
         """
+        while not self._is_given and self._draw_count < self.work / _PER_DRAW - 1:
+            self._draw()
         while True:
             self._draw()
             can_draw = not self._is_given and self._draw_count < _DRAWS
@@ -446,6 +466,13 @@ class NoveltySearch:
 
     def _result(self, library: Library, point: Any) -> Found | None:
         return self.certain(library.violation(point))
+
+
+def _length(found: Found) -> int:
+    """Return the number of steps, and two more for each node that a reader has to follow."""
+    steps = [step_to(point) for point in found.point.path()]
+    nodes = {(step.action.role, step.arguments.get(step.action.node)) for step in steps}
+    return len(steps) + 2 * len(nodes)
 
 
 def _has_ended(instance: Instance) -> bool:

@@ -243,6 +243,20 @@ static Point *chosen_point(void) {
 }
 
 static void note_step(Point *p);
+static Point *again(Point *p, int number, V message, const V *like, int newest);
+
+/* Now and then, makes the last request many more times. Any other step may empty a buffer or reset a
+ * count, so random ones hardly fill a batch of 25. */
+static Point *with_burst(Point *p) {
+    if (!p || archive.is_thrifty || spec->line >= 0 || spec->goal.premises) return p;
+    if (spec->moves.at[p->move].kind != REQUEST || !chance(0.005)) return p;
+    for (int left = ONE_OF(8, 20, 40, 70, 130); left-- && p->broken < 0 && p->depth < MOST_DEPTH;) {
+        Point *q = again(p, p->move, 0, arguments(p), 0);
+        if (!q) break;
+        p = q;
+    }
+    return p;
+}
 
 /* Takes one walk. Returns the point that violates a claim, if any. */
 static Point *walk(void) {
@@ -252,7 +266,7 @@ static Point *walk(void) {
     space.top = space.kept;
     offer(p, 0);
     begin_walk(p);
-    for (archive.stale++, cx.work += 30; (last = p, p = next_point(p));) {
+    for (archive.stale++, cx.work += 30; (last = p, p = with_burst(next_point(p)));) {
         archive.steps += p->depth - last->depth;
         if (p->broken >= 0) return kept(p);
         if (!archive.is_thrifty) note_step(p); /* long searches would skew what is rare */

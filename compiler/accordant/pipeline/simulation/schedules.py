@@ -63,6 +63,9 @@ from accordant.verdict import Step, Trace
 
 Json = Any
 
+_NAMINGS = 720
+"""The most ways to name the nodes that are tried. Six nodes of a role have so many."""
+
 _TRIES = 200
 """How many combinations of the picks of services are tried."""
 
@@ -77,7 +80,7 @@ def schedule_of(model: Model, trace: Trace, module: Module) -> Schedule | None:
     None if the code never makes the choices of this execution: it picks the least value it
     can make, the model any. The picks of services are found by backtracking.
     """
-    for naming in _namings(model, trace.states[0]):
+    for naming in islice(_namings(model, trace.states[0]), _NAMINGS):
         picks: list[int] = []
         for _ in range(_TRIES):
             converter = _Converter(model, trace, module, naming)
@@ -112,7 +115,7 @@ def constants_of(
 
 
 def _namings(model: Model, start: Structure) -> Iterator[dict[tuple[Sort, Value], str]]:
-    """Yield the ways to name nodes: those that own ordered values in every order.
+    """Yield the ways to name nodes: in every order those that own ordered values or are picked.
 
     The same goes for the nodes and opaque values of a loop that sends on a fifo link, because the
     code iterates a set in the order of their names.
@@ -125,11 +128,13 @@ def _namings(model: Model, start: Structure) -> Iterator[dict[tuple[Sort, Value]
         for loop in pending.loops
         for column in loop.columns
     }
-    owners = {owner.result for owner in model.owners.values()} | iterated
+    picks = (one for action in model.actions for one in action.choices if one.kind == "pick")
+    picked = {variable.sort for one in picks for variable in one.variables}
+    owners = {owner.result for owner in model.owners.values()} | iterated | picked
     roles = [declaration.sort for declaration in model.sorts_of(RoleSort)]
     roles += [d.sort for d in model.sorts_of(OpaqueSort) if d.sort in iterated]
     orders = [
-        permutations(start.carriers[role]) if role in owners else [start.carriers[role]]
+        islice(permutations(start.carriers[role]), _NAMINGS if role in owners else 1)
         for role in roles
     ]
     for order in product(*orders):
