@@ -77,7 +77,7 @@ def test_a_refuted_claim_does_not_make_another_lack_an_invariant(tmp_path: Path)
     spec.write_text(RELAY + "safety idle: not requested Go\n")
     output = run("verify", spec, "--jobs", "1").out
     assert "idle is violated by this execution" in output
-    assert "add `--only caused`" in output
+    assert "use `--only caused`" in output
     assert "needs another invariant" not in output
     assert "does not preserve caused" not in output
 

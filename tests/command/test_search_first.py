@@ -9,7 +9,7 @@ from xml.etree import ElementTree
 import accordant
 import psutil
 import pytest
-from accordant.deadline import limited, spend
+from accordant.deadline import OutOfTime, limited, spend
 from accordant.heuristics import ReplayError
 from accordant.modelcheck import background
 from accordant.modelcheck.background import BugSearch, Question
@@ -26,6 +26,7 @@ from accordant.pipeline.proof.stages.state import with_answers
 from accordant.prove.effort import quick_round
 from accordant.prove.options import VerifyOptions
 
+from benchmarks.without import without
 from tests.command.running import ROOT
 from tests.compiling import compile_spec, compile_text
 
@@ -108,6 +109,55 @@ def test_a_claim_that_is_both_proved_and_violated_gets_no_verdict():
     state.proved.add("caused")
     with pytest.raises(ReplayError, match="violates caused, which is proved"):
         final_report(state)
+
+
+@pytest.mark.regression
+@pytest.mark.parametrize("jobs", [1, 2])
+def test_a_selected_claim_brings_its_false_invariant_into_the_search(tmp_path, jobs):
+    text = RIGHT + "invariant silent: not sent Go\n"
+    with without("derived-lemmas"):
+        result = verify(tmp_path, text, only="caused", quick=True, jobs=jobs)
+    assert result.claim("silent").status == "refuted"
+    assert "--only caused" not in result.text
+
+
+@pytest.mark.regression
+def test_a_violation_outlasts_a_time_limit_in_its_shortening(tmp_path, monkeypatch):
+    def late(*_):
+        raise OutOfTime
+
+    monkeypatch.setattr(NoveltySearch, "shown", late)
+    assert verify(tmp_path, WRONG).claim("caused").status == "refuted"
+
+
+MISPLACED = """protocol Misplaced
+request Write
+request Read
+output Written
+output Found(value: bool)
+object Register:
+    value: bool
+    on request Write:
+        value := true
+        output Written
+    on request Read: output Found(value)
+linearizable atomic: Register
+role Node single never crashes:
+    value: bool
+    on request Write:
+        value := true
+        linearize self
+        output Written
+    on request Read: output Found(value)
+possible stuck: not Node.value
+"""
+
+
+@pytest.mark.ci
+@pytest.mark.regression
+def test_a_misplaced_mark_leaves_no_selected_claim_unchecked(tmp_path):
+    result = verify(tmp_path, MISPLACED, only=["atomic", "stuck"], search=0.3)
+    assert (result.claim("atomic").status, result.claim("stuck").status) == ("holds", "refuted")
 
 
 @pytest.mark.ci

@@ -20,7 +20,7 @@ from typing import Final, NamedTuple
 from accordant_common.processes import Aside, pipe_for_answers
 lazy from accordant_common.workers.pool import WorkerPool
 
-from accordant.deadline import Deadline, limited, time_left, uncounted, unless
+from accordant.deadline import Deadline, OutOfTime, limited, time_left, uncounted, unless
 from accordant.heuristics import ReplayError, adopt, failed_searches, heuristic
 from accordant.model.system import Model
 from accordant.modelcheck.bug_search import (
@@ -49,8 +49,8 @@ _MOST_PROCESSES: Final = 8
 _NICENESS: Final = 10
 """On a core that the prover needs, the search gets a tenth of the time."""
 
-_REPORTS: Final = 0.25
-"""The seconds between two reports of a process."""
+_REPORTS, _POLLING = 0.25, 0.01
+"""The seconds between two reports of a process, and between two looks at it."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -98,7 +98,9 @@ class BugSearch:
         self._pool = pool
         self._processes: list[Aside] = []
         self._news: dict[int, _News] = {}
-        self._received: Sequence[Execution] = ()
+        self._finder: int | None = None  # the first process with a violation
+        self._from_workers: Sequence[Execution] = ()
+        self._unshortened: Found | None = None
         self._found = threading.Event()
         self._running, self._lock = ExitStack(), threading.Lock()
         self._is_closed = self._has_all_seeds = False
@@ -119,12 +121,23 @@ class BugSearch:
 
     @property
     def has_found(self) -> bool:
-        """Whether there are `executions`. Raises `ReplayError`."""
+        """Whether there are `executions`. Raises `ReplayError`.
+
+        A process that has a violation is waited for, since it is about to send a shorter one.
+        """
+        received = self._from_workers
+        if self._finder is not None:
+            finder = self._processes[self._finder]
+            while not finder.has_ended and time_left() > 0:
+                finder.wait(_POLLING)
+            received = self._news[self._finder].executions
         for news in [*self._news.values()]:
             if news.disagreement:
                 raise ReplayError(news.disagreement)
-        if self._received and not self.executions:
-            self._keep([taken_again(self.question.model, one) for one in self._received])
+        if not self.executions and self._unshortened is not None:  # the time limit came between
+            self._keep([self.here.unshortened(self._unshortened)])
+        if not self.executions:
+            self._keep([taken_again(self.question.model, one) for one in received])
         return bool(self.executions)
 
     @property
@@ -159,7 +172,7 @@ class BugSearch:
         while self._news[0].is_early and not (first.has_ended or self._found.is_set()):
             if time_left() <= 0:
                 return
-            first.wait(0.01)
+            first.wait(_POLLING)
 
     def finish(self, work: float, steps: float, names: Sequence[str]) -> None:
         """Search here until all seeds have had so much work or so many steps, the solver last."""
@@ -177,6 +190,7 @@ class BugSearch:
             return
         with uncounted(), using_cores(1):
             if found := self.here.find(names, work - self.here.novelty.work, steps):
+                self._unshortened = found
                 self._keep([*_shown(self.here, found, replace(self.question, names=(*names,)))])
 
     def _keep(self, executions: Sequence[Reachable]) -> None:
@@ -204,12 +218,13 @@ class BugSearch:
     def _take(self, number: int, news: _News) -> None:
         self._news[number] = news
         if news.executions or news.disagreement:
-            self._receive(news.executions)
+            self._finder = number if self._finder is None else self._finder
+            self._found.set()
         elif not news.is_early and news.work < self.question.work:
             self._start_other_seeds()
 
     def _receive(self, executions: Sequence[Execution]) -> None:
-        self._received = self._received or executions
+        self._from_workers = executions
         self._found.set()
 
 
@@ -240,12 +255,14 @@ def main() -> None:
         question, is_first = pickle.load(sys.stdin.buffer)
         search = Search(question.model, SearchOptions(seed=question.seed))
         novelty, is_early, due = search.novelty, is_first, Deadline(_REPORTS)
+        known: tuple[Execution, ...] = ()
 
-        def send(executions: Sequence[Reachable] = (), disagreement: str = "") -> None:
+        def send(disagreement: str = "") -> None:
             nonlocal due
-            found, failed = tuple(map(by_name, executions)), (*notes.items(),)
-            news = _News(novelty.bound, novelty.work, is_early, found, failed, disagreement)
-            pickle.dump(news, target)
+            failed = (*notes.items(),)
+            pickle.dump(
+                _News(novelty.bound, novelty.work, is_early, known, failed, disagreement), target
+            )
             target.flush()
             due = Deadline(_REPORTS)
 
@@ -254,7 +271,7 @@ def main() -> None:
                 send()
 
         def run() -> None:
-            nonlocal is_early
+            nonlocal is_early, known
             work = min(question.work, work_of_steps(EARLY_STEPS))
             found = search.find(question.names, work, EARLY_STEPS) if is_first else None
             if found is None:
@@ -262,14 +279,17 @@ def main() -> None:
                 send()
                 os.nice(_NICENESS)
                 found = search.find(question.names, question.work - novelty.work)
-            send([*_shown(search, found, question)] if found else ())
+            if found is not None:
+                known = (by_name(search.unshortened(found)),)
+                send()
+                known = tuple(map(by_name, _shown(search, found, question)))
 
         novelty.on_turn = report
         signal.signal(signal.SIGTERM, lambda *_: sys.exit())  # so that the C compiler ends too
         try:
-            with heuristic("the search for a counterexample"):
+            with suppress(OutOfTime), heuristic("the search for a counterexample"):
                 limited(None, run)  # for the limit on memory
         except ReplayError as error:
             send(disagreement=str(error))
-        if notes:
+        else:
             send()

@@ -13,6 +13,8 @@ from itertools import accumulate
 from math import inf
 from typing import Final, NamedTuple
 
+from msgspec.structs import replace
+
 from accordant.deadline import Deadline, allowance
 from accordant.finite.domains.integers import has_computed_values
 from accordant.heuristics import heuristic
@@ -164,7 +166,11 @@ class Search:
         """Return a short execution with a violation. That takes no longer than finding it has."""
         with heuristic("the shortening of a counterexample"):
             return self._with_armed_timers(self.novelty.shown(found))
-        return self.novelty.in_model(found)[1]
+        return self.unshortened(found)
+
+    def unshortened(self, found: Found) -> Reachable:
+        """Return the execution at once, in case the run ends before it is `shown`."""
+        return replace(self.novelty.in_model(found)[1], bound="shorter ones may exist")
 
     def solver_work(self, work: float) -> float:
         """Return how much of some work is kept for the solver."""

@@ -23,7 +23,7 @@ from accordant.errors import UsageError
 from accordant.frontend import Compiled, compile_within, demanding
 from accordant.heuristics import failed_searches
 from accordant.interrupts import interruptible, on_interrupt
-from accordant.model.claims import names_of, outline_claims, selected
+from accordant.model.claims import names_of, outline_claims, selected, supporting_claims
 from accordant.model.system import Model
 from accordant.mutation.outputs import unaccepted_outputs
 from accordant.options.settings import VerifySettings
@@ -256,7 +256,8 @@ def _is_settled(report: Report) -> bool:
     if any(finding.kind in ("unseen_action", "failed_search") for finding in report.findings):
         return False  # another run may show that the action is unreachable, or finish the search
     if any(result.cause is Cause.NOT_CHECKED for result in report.properties):
-        return bool(report.executions)
+        # After a false invariant, a longer search may still refute a safety claim.
+        return not supporting_claims(report.model).issuperset(one.name for one in report.executions)
     if any(isinstance(result.with_loss, Unknown) for result in report.possibilities):
         return False
     return report.status == "proved" or (

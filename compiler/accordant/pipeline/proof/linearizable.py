@@ -116,8 +116,12 @@ def with_objects(
 
 
 def _is_open(report: Report) -> bool:
-    """Whether a property is undecided, or an obligation, which may be one of the encoding's."""
+    """Whether a claim is unchecked, or a property or an obligation of the encoding undecided."""
     if any(result.status == "unknown" for result in report.properties):
+        return True
+    if any(
+        r.verdict is NOT_CHECKED for r in (*report.facts, *report.in_instances, *report.scenarios)
+    ):
         return True
     return any(isinstance(result.verdict, Unknown) for result in report.obligations)
 

@@ -424,9 +424,11 @@ def _rest(document: Verification, details: bool, width: int) -> Iterator[str]:
         yield from [f"    and {len(cut)} others"] * bool(cut)
     if details or document.status != "refuted":  # a bug comes first
         yield from undecided(document, () if details else document.inferred, details=details)
-    if unchecked := [one.name for one in _summarised(document) if one.cause == "not_checked"]:
-        text = f"A violation ends the run. To check another claim now, add `--only {unchecked[0]}`."
-        yield from wrapped(text, width) if unchecked[0].isidentifier() else ()
+    unchecked = (one.name for one in _summarised(document) if one.cause == "not_checked")
+    if (name := next(filter(str.isidentifier, unchecked), "")) and document.selected != [name]:
+        yield from wrapped(
+            f"A violation ends the run. To check another claim, use `--only {name}`.", width
+        )
     if document.inference_notes:
         yield from ("", *(f"  {line}".rstrip() for line in document.inference_notes))
     if document.failure is not None and (document.failure.additions or details):

@@ -108,6 +108,8 @@ def attempt(
     except OutOfTime:
         if proof.violation is not None:
             return proof.refuted(proof.violation)
+        if proof.search is not None and proof.search.has_found:
+            return proof.refuted(proof.search.executions[-1])
         return proof.unknown("the time limit was reached; raise it with --timeout")
 
 
@@ -426,7 +428,7 @@ class _Proof(ProofState):
         claims = [*self._required, *(c.name for a in real.actions for c in a.assertions)]
         names = [name for name in dict.fromkeys((*suspects, *sorted(claims))) if name in claims]
         options = self.options
-        question = Question(real, tuple(names), seed=options.seed)
+        question = Question(real, tuple(names), options.search_seconds, options.seed)
         self.search = search = BugSearch(question, options.jobs, options.pool, self._begun)
         search.take_steps(steps_for(real).before_inference, names)
         seconds *= 1 if search.has_processes else 1 - SEARCH_SHARE

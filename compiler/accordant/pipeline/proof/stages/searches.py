@@ -85,7 +85,11 @@ def last(state: SpecState) -> None:
 
 
 def _search(state: SpecState) -> BugSearch:
-    """Return the search for the open claims, which begins on first use."""
+    """Return the search for the open claims. It begins again if a selection has gained some."""
+    search = state.search
+    if search is not None and not {*search.question.names}.issuperset(state.open_claims):
+        search.close()
+        state.search = search if search.has_found else None
     if state.search is None:
         options = state.options
         is_limited = options.is_search_given or not state.is_full or options.jobs == 1
