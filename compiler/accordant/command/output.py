@@ -37,7 +37,8 @@ class Output:
         """Show an event."""
         if event.warning:
             colored = getattr(event.warning, "colored", event.warning)
-            self._bar.write(colored if color(sys.stderr) else event.warning, sys.stderr)
+            text = colored if color(sys.stderr) else event.warning
+            self._bar.write(text.removesuffix("\n") + "\n", sys.stderr)
             if _share_a_file():  # the report starts again, so that the note is not inside it
                 self._printed = None
         elif event.result is None:

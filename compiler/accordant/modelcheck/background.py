@@ -27,6 +27,7 @@ from accordant.modelcheck.bug_search import (
     EARLY_STEPS,
     Search,
     SearchOptions,
+    steps_for,
     work_of_steps,
 )
 from accordant.modelcheck.confirm import confirmed
@@ -272,8 +273,10 @@ def main() -> None:
 
         def run() -> None:
             nonlocal is_early, known
-            work = min(question.work, work_of_steps(EARLY_STEPS))
-            found = search.find(question.names, work, EARLY_STEPS) if is_first else None
+            found = None
+            for steps in (steps_for(question.model).first, EARLY_STEPS) if is_first else ():
+                work = min(question.work, work_of_steps(steps)) - novelty.work
+                found = found or search.find(question.names, work, steps)
             if found is None:
                 is_early = False
                 send()
