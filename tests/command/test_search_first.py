@@ -195,6 +195,17 @@ def test_its_processes_yield_to_the_proof_after_the_early_steps_and_end_with_it(
     assert not search.has_found
 
 
+def test_with_one_job_it_has_its_turns_in_the_pauses_of_long_work():
+    def endless():
+        while True:
+            spend(0.5)
+
+    with closing(BugSearch(Question(compile_text(WRONG).model, ("caused",)))) as search:
+        assert search.beside(lambda: "a quick proof", inf) == "a quick proof"
+        assert search.beside(endless, inf) is None
+        assert [one.name for one in search.executions] == ["caused"]
+
+
 def test_a_violation_from_a_worker_counts(monkeypatch):
     model = compile_text(WRONG).model
     found = Search(model).find_violation("caused")

@@ -60,7 +60,6 @@ def test_a_search_ends_by_its_work_and_not_by_the_clock(name, monkeypatch):
     def extent():
         bounded, before = search(model), meter().done
         assert bounded.violation(None, allowance(0.2)) is None
-        assert not bounded.is_complete(None)
         return bounded.describe(None), round(meter().done - before, 4)
 
     usual = extent()

@@ -20,7 +20,16 @@ from typing import Final, NamedTuple
 from accordant_common.processes import Aside, pipe_for_answers
 lazy from accordant_common.workers.pool import WorkerPool
 
-from accordant.deadline import Deadline, OutOfTime, limited, time_left, uncounted, unless
+from accordant.deadline import (
+    Deadline,
+    OutOfTime,
+    budget,
+    limited,
+    meter,
+    time_left,
+    uncounted,
+    unless,
+)
 from accordant.heuristics import ReplayError, adopt, failed_searches, heuristic
 from accordant.model.system import Model
 from accordant.modelcheck.bug_search import (
@@ -40,6 +49,12 @@ lazy from accordant.modelcheck.on_workers import searching
 
 _AFTERWARDS: Final = 600_000
 """The steps for the safety claims, once an invariant is violated."""
+
+_BESIDE: Final = 0.25
+"""With one job, the work of the search for each unit of inference's."""
+
+_BEFORE_SOLVER: Final = 0.8
+"""The share of the time for the last steps, so that the solver has some on a slow machine."""
 
 _OTHER_SEED: Final = 50_000
 """The distance between the seeds of two processes."""
@@ -77,6 +92,10 @@ class _News(NamedTuple):
     executions: tuple[Execution, ...] = ()
     notes: tuple[tuple[str, str], ...] = ()
     disagreement: str = ""
+
+
+class _Violated(BaseException):
+    """Unwinds the work beside which the search has found a violation."""
 
 
 class BugSearch:
@@ -159,6 +178,32 @@ class BugSearch:
         is_alone = self._is_closed or not (self._count or self._has_all_seeds)
         return run() if is_alone else unless(self._found, run)
 
+    def beside[Result](self, run: Callable[[], Result], steps: float) -> Result | None:
+        """Return the result of some long work, unless a violation is found meanwhile.
+
+        Without processes, the search takes up to so many `steps` in the pauses of that work.
+        """
+        own, names = meter(), self.question.names
+        if self._count or own.due < inf:  # or the work is itself a search that takes turns
+            return self.unless_found(run)
+        earlier, begun, had = own.pause, own.done, self.here.novelty.work
+
+        def pause() -> None:
+            own.due = own.done + 1.0
+            self._search_here(
+                names, min(self.question.work, had + _BESIDE * (own.done - begun)), steps
+            )
+            if self.has_found:
+                raise _Violated
+
+        own.due, own.pause = own.done + 1.0, pause
+        try:
+            return self.unless_found(run)
+        except _Violated:
+            return None
+        finally:
+            own.due, own.pause = inf, earlier
+
     def take_steps(self, steps: int, names: Sequence[str]) -> None:
         """Search for violations of some of the claims, until there are so many steps in all.
 
@@ -179,7 +224,8 @@ class BugSearch:
         """Search here until all seeds have had so much work or so many steps, the solver last."""
         solver, others = self.here.solver_work(work), [*self._news.values()]
         steps -= sum(news.bound.steps for news in others if news.bound)
-        self._search_here(names, work - solver - sum(news.work for news in others), steps)
+        with budget(_BEFORE_SOLVER * time_left() if solver else None):
+            self._search_here(names, work - solver - sum(news.work for news in others), steps)
         if not self.has_found:
             with uncounted():
                 found = self.here.solved(names, self.here.solver_work(work))

@@ -11,6 +11,7 @@
  * flight, of a few kinds.
  */
 enum { PARTITIONS = 4, VIEWS = 4, ENTRIES = 1 << 18, KEYS = 4 * ENTRIES, TOURNAMENT = 4, HOARDED = 3 };
+enum { BURST_WORK = 150000 };
 
 typedef struct { Point *point; int cost, starts; } Entry;
 
@@ -250,8 +251,9 @@ static Point *again(Point *p, int number, V message, const V *like, int newest);
 static Point *with_burst(Point *p) {
     if (!p || archive.is_thrifty || spec->line >= 0 || spec->goal.premises) return p;
     if (spec->moves.at[p->move].kind != REQUEST || !chance(0.005)) return p;
+    V end = cx.work + BURST_WORK; /* a claim about all pairs of outputs makes each step dearer */
     for (int left = ONE_OF(8, 20, 40, 70, 130); left-- && p->broken < 0 && p->depth < MOST_DEPTH;) {
-        Point *q = again(p, p->move, 0, arguments(p), 0);
+        Point *q = cx.work < end ? again(p, p->move, 0, arguments(p), 0) : NULL;
         if (!q) break;
         p = q;
     }

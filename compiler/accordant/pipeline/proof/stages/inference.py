@@ -3,6 +3,7 @@
 import os
 from collections.abc import Sequence
 from dataclasses import replace
+from functools import partial
 
 from msgspec import structs
 
@@ -10,6 +11,7 @@ from accordant.deadline import Deadline, time_left
 from accordant.diagnostics import SpecError
 from accordant.frontend import Compiled
 from accordant.heuristics import heuristic
+from accordant.modelcheck.bug_search import steps_for
 from accordant.pipeline.proof.claims import decide_claims
 from accordant.pipeline.proof.declarations import extended, keep
 from accordant.pipeline.proof.extended_proof import (
@@ -20,7 +22,7 @@ from accordant.pipeline.proof.extended_proof import (
 )
 from accordant.pipeline.proof.stages.last_run import earlier_formulas, record
 from accordant.pipeline.proof.stages.scheduler import LEAST_SECONDS
-from accordant.pipeline.proof.stages.state import SEARCH_SHARE, SpecState
+from accordant.pipeline.proof.stages.state import SpecState
 from accordant.prove.lemmas.declaration import Declaration
 from accordant.prove.observer import Progress
 from accordant.prove.options import VerifyOptions
@@ -53,16 +55,19 @@ def inference(state: SpecState) -> None:
     is_wanted = open_ and state.uses_inferred and state.is_full
     if not is_wanted or report.status in ("refuted", "vacuous"):
         return
-    searches_later = options.search and state.search is not None and not state.search.has_processes
-    end = Deadline(
-        min(state.infer_seconds, state.end.remaining * (1 - SEARCH_SHARE * searches_later))
-    )
+    end = Deadline(min(state.infer_seconds, state.end.remaining))
     if min(state.infer_seconds, state.end.remaining) < LEAST_SECONDS:
         _note(state, Inferred(facts=report.inferred.facts, reason=TIME_RAN_OUT, out_of_time=True))
         return
     # The lemmas of a simplified model may not carry over.
     for simplify in (True, False):
-        found = compiling(one, find(one, options, state.progress, end.remaining, simplify))
+        run = partial(find, one, options, state.progress, end.remaining, simplify)
+        found = (
+            run() if state.search is None else state.search.beside(run, steps_for(one.model).all)
+        )
+        if found is None:
+            return
+        found = compiling(one, found)
         if found.complete or open_ <= {*found.proved}:
             _try(state, found.invariants)
         if state.is_decided:

@@ -39,7 +39,6 @@ from accordant.options.stages import Stage
 from accordant.pipeline.proof.declarations import keep, stored
 from accordant.pipeline.proof.stages.inference import find
 from accordant.pipeline.proof.stages.scheduler import Engine, ProofState, run
-from accordant.pipeline.proof.stages.state import SEARCH_SHARE
 from accordant.prove.lemmas.declaration import Declaration, text_of
 from accordant.prove.lemmas.houdini import Filtered, Houdini
 from accordant.prove.observer import Observer, Progress
@@ -431,12 +430,10 @@ class _Proof(ProofState):
         question = Question(real, tuple(names), options.search_seconds, options.seed)
         self.search = search = BugSearch(question, options.jobs, options.pool, self._begun)
         search.take_steps(steps_for(real).before_inference, names)
-        seconds *= 1 if search.has_processes else 1 - SEARCH_SHARE
         for lost, start in starts.items():
             if seconds >= 1 and not search.has_found:
-                found = search.unless_found(
-                    partial(self._completed, start, lost, seconds / len(starts))
-                )
+                complete = partial(self._completed, start, lost, seconds / len(starts))
+                found = search.beside(complete, steps_for(real).all)
                 if found is not None:
                     return self._proved(_with(found))
         self.progress(0, 1, "searching for a counterexample")

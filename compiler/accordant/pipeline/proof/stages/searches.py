@@ -13,7 +13,7 @@ from accordant.modelcheck.confirm import confirmed
 from accordant.pipeline.proof.claims import FIRST_CHECK, reported_facts
 from accordant.pipeline.proof.stages.last_run import proved_claims
 from accordant.pipeline.proof.stages.scheduler import LEAST_SECONDS
-from accordant.pipeline.proof.stages.state import SEARCH_SHARE, SpecState, with_answers
+from accordant.pipeline.proof.stages.state import SpecState, with_answers
 from accordant.prove.options import VerifyOptions
 from accordant.prove.quorums.facts import prove_facts
 from accordant.verdict import Reachable
@@ -22,6 +22,9 @@ lazy from accordant.modelcheck.scenarios.check import decide, is_late
 lazy from accordant.pipeline.proof.concrete_refutation import ConcreteRefutation
 
 _USUAL_TIMEOUT: Final = VerifyOptions().timeout
+
+_SHARE: Final = 0.25
+"""With one job, the most of the time limit that the search gets after inference."""
 
 
 def scenarios(state: SpecState) -> None:
@@ -68,20 +71,27 @@ def last(state: SpecState) -> None:
     if not (options.search and state.is_full and (names := state.open_claims)):
         return
     # It has a moment longer than inference, for its last answers.
-    seconds, work, steps = state.end.remaining + LEAST_SECONDS, options.search_seconds, inf
+    seconds, steps = state.end.remaining + LEAST_SECONDS, inf
     if not options.is_search_given:
-        patience = max(1.0, options.timeout / _USUAL_TIMEOUT)
-        work, steps = patience * work, patience * steps_for(state.one.model).all
-        if not search.has_processes:
-            seconds = min(seconds, SEARCH_SHARE * options.timeout)
+        steps = _patience(options) * steps_for(state.one.model).all
+        seconds = seconds if search.has_processes else min(seconds, _SHARE * options.timeout)
     state.progress(0, 1, "searching for a counterexample to the unproved properties")
     with budget(seconds):
-        search.finish(min(work, seconds), steps, names)
+        search.finish(_most_work(options), steps, names)
     if state.unfinished is not None and state.unfinished.exhausted and state.end.remaining > 0:
         known = report.inferred
         reason = f"{known.reason}; {STALLED}"
         known = structs.replace(known, reason=reason, stalled=True, out_of_time=False)
         state.report = structs.replace(report, inferred=known)
+
+
+def _patience(options: VerifyOptions) -> float:
+    return max(1.0, options.timeout / _USUAL_TIMEOUT)
+
+
+def _most_work(options: VerifyOptions) -> float:
+    """Return the work of the whole search."""
+    return options.search_seconds * (1.0 if options.is_search_given else _patience(options))
 
 
 def _search(state: SpecState) -> BugSearch:
@@ -93,7 +103,7 @@ def _search(state: SpecState) -> BugSearch:
     if state.search is None:
         options = state.options
         is_limited = options.is_search_given or not state.is_full or options.jobs == 1
-        work = options.search_seconds if is_limited else inf
+        work = _most_work(options) if is_limited else inf
         wants_all = not options.stops_at_bugs
         question = Question(state.one.model, state.open_claims, work, options.seed, wants_all)
         state.search = BugSearch(question, options.jobs, options.pool if state.is_full else None)

@@ -38,9 +38,6 @@ if TYPE_CHECKING:
     from accordant.pipeline.proof.stages.selection import Selected
 
 
-SEARCH_SHARE: Final = 0.25
-"""With one job, the most of the time that the search gets after inference."""
-
 _RESERVE: Final = 0.1
 """The share of the time limit that is kept for checking what inference has found."""
 
