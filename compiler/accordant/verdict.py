@@ -279,13 +279,15 @@ class Reachable(Struct, frozen=True):
 
     For an assertion the last step is the one in which it fails. `bound` says in words among
     which executions this one is a shortest, or that no step can go while the others stay.
-    `endless` is there if the property is an `eventually`.
+    `endless` is there if the property is an `eventually`. `work`: that of the random search, if
+    one has found it.
     """
 
     name: str
     trace: Trace
     bound: str = ""
     endless: Endless | None = None
+    work: float | None = None
 
 
 class RunBound(Struct, frozen=True):

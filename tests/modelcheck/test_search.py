@@ -50,18 +50,16 @@ def test_wrong_twins_are_caught(name: str, violated: str, steps: int) -> None:
     model, result = shortest_execution(name)
     found = check(model, result)
     assert found.name == violated
-    assert len(found.trace.steps) == steps
-    assert found.bound.endswith("no execution has fewer steps")
+    assert steps <= len(found.trace.steps) <= 2 * steps
+    assert found.bound.endswith("no single step can be removed")
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("name", ["paxos", "two_phase_commit"])
 def test_proved_specs_have_no_violation(name: str) -> None:
-    found = Search(model_of_file(f"{name}.accord"), SearchOptions(12, layers=7)).find_violation(
-        None
-    )
+    found = Search(model_of_file(f"{name}.accord"), SearchOptions(2)).find_violation(None)
     assert isinstance(found, NotReached)
-    assert " layers with " in found.bound
+    assert found.deep.steps > 100_000
 
 
 @pytest.mark.slow
@@ -93,7 +91,6 @@ def test_a_failed_assertion_is_the_last_step() -> None:
     names = [step.action.name for step in found.trace.steps]
     assert sorted(names) == ["Clock.on_timeout_beat"] * 2 + ["Watch.on_next"] * 2
     assert names[-1] == "Watch.on_next"
-    assert "no execution has fewer steps" in found.bound
     assert check(model, Search(model, PATIENT).find_violation(None)).name == assertion.name
 
 

@@ -165,7 +165,8 @@ class Search:
     def shown(self, found: Found) -> Reachable:
         """Return a short execution with a violation. That takes no longer than finding it has."""
         with heuristic("the shortening of a counterexample"):
-            return self._with_armed_timers(self.novelty.shown(found))
+            work = self.novelty.work
+            return replace(self._with_armed_timers(self.novelty.shown(found)), work=work)
         return self.unshortened(found)
 
     def unshortened(self, found: Found) -> Reachable:

@@ -24,6 +24,7 @@ class Execution:
     steps: tuple[tuple[str, Mapping[str, object]], ...]
     parameters: tuple[tuple[str, int], ...]
     bound: str
+    work: float | None = None
 
 
 def by_name(found: Reachable) -> Execution:
@@ -33,7 +34,7 @@ def by_name(found: Reachable) -> Execution:
         for step in found.trace.steps
     )
     trace = found.trace
-    return Execution(found.name, trace.states[0], steps, trace.parameters, found.bound)
+    return Execution(found.name, trace.states[0], steps, trace.parameters, found.bound, found.work)
 
 
 def taken_again(model: Model, received: Execution) -> Reachable:
@@ -46,4 +47,9 @@ def taken_again(model: Model, received: Execution) -> Reachable:
     trace = replay(model, received.start, steps)
     if trace is None or received.claim not in violations(model, trace):
         raise ReplayError("an execution of another process does not replay")
-    return Reachable(received.claim, replace(trace, parameters=received.parameters), received.bound)
+    return Reachable(
+        received.claim,
+        replace(trace, parameters=received.parameters),
+        received.bound,
+        work=received.work,
+    )

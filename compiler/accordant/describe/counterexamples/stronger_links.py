@@ -16,6 +16,7 @@ from accordant.heuristics import heuristic
 from accordant.model.claims import assertions_of
 from accordant.model.system import Model
 from accordant.modelcheck.novelty.search import NoveltySearch
+from accordant.native.build import using_cores
 from accordant.verdict import Reachable
 
 _NETWORK: Final = re.compile(r"(?m)^network\b([^#\n]*)")
@@ -23,6 +24,9 @@ _NETWORK: Final = re.compile(r"(?m)^network\b([^#\n]*)")
 _WORK_PER_STEP: Final = 0.1
 _MOST_WORK: Final = 2.0
 """The work of the search grows with the length of the known execution, up to this."""
+
+_LEAST_WORK: Final = 0.4
+"""It has no more work than the search that has found that execution, but enough to compile."""
 
 
 def is_violated_under(declaration: str, model: Model, found: Reachable) -> bool | None:
@@ -60,6 +64,7 @@ def _is_violated(source: Source, model: Model, found: Reachable) -> bool | None:
     sorts = (one.sort for one in model.sorts if one.atomic and one.sort != model.positions)
     sizes = tuple((sort.name, size) for sort in sorts if (size := len(carriers[sort])) > 1)
     work = min(_MOST_WORK, _WORK_PER_STEP * len(found.trace.steps))
+    work = work if found.work is None else min(work, max(_LEAST_WORK, found.work))
     return _search(source, found.name, sizes, work)
 
 
@@ -70,7 +75,10 @@ def _model(source: Source) -> Model:
 
 @lru_cache(16)  # a report is made again whenever a verdict arrives
 def _search(source: Source, name: str, sizes: tuple[tuple[str, int], ...], work: float) -> bool:
-    if NoveltySearch(_model(source), [dict(sizes)]).execution([name], work) is not None:
+    search = NoveltySearch(_model(source), [dict(sizes)], draws_large=False)
+    with using_cores(1):
+        found = search.find([name], work)
+    if found is not None:
         return True
     if time_left() <= 0:
         raise OutOfTime
