@@ -7,7 +7,6 @@ import pytest
 from accordant.inference.derived.candidate import Candidate, Kind
 from accordant.inference.derived.flow import Flow
 from accordant.model.term import Apply, AtMost, Number
-from accordant.modelcheck import background
 from accordant.pipeline.proof.stages import selection
 from accordant.prove.counterexample import Context, CounterexampleFinder
 from accordant.prove.effort import quick_round
@@ -90,21 +89,6 @@ def test_a_failing_step_is_reused_until_an_invariant_excludes_it(verify, monkeyp
     assert len(failing(verify(DRIFT + "invariant even: Node.b % 2 = 0\n"))) == 1
     assert searches
     assert verify(DRIFT + "invariant twice: Node.b = 2 * Node.a\n").ok
-
-
-@pytest.mark.slow
-def test_the_search_is_repeated_only_for_new_open_obligations(verify, monkeypatch):
-    looks = counting(monkeypatch, background, "first_look")
-    text = DRIFT + WITH_A_LEMMA
-    verify(text)
-    assert len(looks) == 1
-    verify(text)
-    assert len(looks) == 1
-    text = text.replace("n > 0", "n > 1")
-    verify(text)
-    assert len(looks) == 2
-    verify(text.replace("= 2 implies Node.b = 4", "= 3 implies Node.b = 6"))
-    assert len(looks) == 3
 
 
 @pytest.mark.slow

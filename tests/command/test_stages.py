@@ -59,7 +59,7 @@ def stages_of(result):
 def test_the_profile_has_the_stages_that_ran_in_their_order(tmp_path):
     result = verify(tmp_path, POSITIVE, profile=True)
     assert result.status == "proved"
-    until_verdicts = list(Stage)[1 : list(Stage).index(Stage.VERDICTS) + 1]
+    until_verdicts = [s for s in Stage if s is not Stage.SEARCH][: [*Stage].index(Stage.VERDICTS)]
     assert [one for one in stages_of(result) if one != "search"] == ["compiling", *until_verdicts]
     assert ["verdicts", "vacuity"] in [one["path"] for one in result.data["profile"]["stages"]]
     assert result.data["profile"]["proofs"] > 0

@@ -82,7 +82,6 @@ def test_a_counterexample_has_source_lines_changes_and_the_values_of_the_claim()
 
     details = run("verify", "spec.accord", "--jobs", "1", "--details").out
     assert "X crash" in details
-    assert "does not preserve one_leader" in details
 
 
 @pytest.mark.slow

@@ -88,9 +88,9 @@ def test_a_byzantine_node_is_found_without_a_scenario(tmp_path: Path) -> None:
 @pytest.mark.slow
 def test_a_search_has_no_more_faulty_nodes_than_allowed(tmp_path: Path) -> None:
     right = model(tmp_path, "size > f").without_scenarios
-    search = Search(right, SearchOptions(seconds=600, layers=6))
-    assert search._unroll("somebody_saw_it", Deadline(None)) is None
-    assert search._solved["somebody_saw_it"]
+    search = Search(right, SearchOptions(layers=6))
+    assert search.violation(["somebody_saw_it"], 1.0) is None
+    assert search._bounded.violation("somebody_saw_it", Deadline(None)) is None
 
 
 @pytest.mark.parametrize(

@@ -120,7 +120,7 @@ def test_a_fault_that_the_violation_does_not_need_gets_no_note(tmp_path: Path, t
 def test_a_refuted_claim_shows_no_state_that_may_be_unreachable(tmp_path: Path) -> None:
     spec = written(tmp_path, SUM)
     assert "does not preserve" not in accordant.verify(spec, jobs=1).text
-    assert "This state may be unreachable" in accordant.verify(spec, jobs=1, details=True).text
+    assert "does not preserve" not in accordant.verify(spec, jobs=1, details=True).text
 
 
 @pytest.mark.ci

@@ -5,6 +5,7 @@ import pytest
 from accordant.modelcheck.novelty.search import NoveltySearch
 from accordant.prove.solvers.engines import Engines
 
+from benchmarks.without import without
 from tests.compiling import compile_spec
 
 pytestmark = pytest.mark.slow
@@ -115,7 +116,8 @@ safety stays_open: forall f in Db.files: Db.files[f].open
         return run(engines, task, *rest)
 
     monkeypatch.setattr(Engines, "run", noting)
-    assert "does not preserve stays_open" in verify(text, search=1e-9).text
+    with without("search"):
+        assert "does not preserve stays_open" in verify(text).text
     assert asked == {"exact"}
 
 

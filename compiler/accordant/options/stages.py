@@ -6,6 +6,9 @@ from enum import StrEnum
 class Stage(StrEnum):
     """What `verify`, `verify --from` and `infer` try, as `--profile` and `--skip` name it."""
 
+    SCENARIOS = "scenarios"
+    """Check the scenarios that expect a violation."""
+
     SEARCH = "search"
     """Search for a bug: first, and again while a claim is open."""
 
@@ -17,9 +20,6 @@ class Stage(StrEnum):
 
     LAST_RUN = "last-run"
     """Prove with the lemmas of the last run, although the claims have changed."""
-
-    SCENARIOS = "scenarios"
-    """Check the scenarios that expect a violation."""
 
     DERIVED = "derived-lemmas"
     """Read candidate lemmas off the code, and select those that the claims need."""

@@ -6,7 +6,7 @@ from accordant.syntax.format import formatted
 from accordant.syntax.parser import source_of
 
 from tests.compiling import compile_text
-from tests.features.data.tools import code_of, error_of, validation, verified
+from tests.features.data.tools import code_of, error_of, statuses, validation, verified
 from tests.fuzz.services import examine
 
 SEEDS = (5, 6, 7)
@@ -66,9 +66,7 @@ def test_it_is_a_least_candidate_or_there_is_none(tmp_path):
 
 @pytest.mark.slow
 def test_a_proof_covers_every_element_that_ties(tmp_path):
-    result = verified(TIES, tmp_path)
-    statuses = [result.claim(name).status for name in ("red", "blue", "found")]
-    assert statuses == ["refuted", "refuted", "proved"]
+    assert statuses(TIES, tmp_path, "red", "blue", "found") == ["refuted", "refuted", "proved"]
 
 
 @pytest.mark.slow

@@ -3,7 +3,7 @@
 import pytest
 
 from benchmarks.without import without
-from tests.features.data.tools import code_of, error_of, validation, verified
+from tests.features.data.tools import code_of, error_of, statuses, validation, verified
 from tests.services.test_databases import call, of_text
 
 STORE = """protocol Store
@@ -40,9 +40,8 @@ KEYS = {
 @pytest.mark.slow
 @pytest.mark.parametrize("kind", KEYS)
 def test_loops_sums_and_picks_see_the_keys_with_a_value(kind, tmp_path):
-    result = verified(KEYS[kind], tmp_path)
-    statuses = [result.claim(name).status for name in ("twos", "taken", "few")]
-    assert statuses == ["proved", "proved", "refuted"]
+    found = statuses(KEYS[kind], tmp_path, "twos", "taken", "few")
+    assert found == ["proved", "proved", "refuted"]
 
 
 PICKED = """protocol Picked

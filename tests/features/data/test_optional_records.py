@@ -6,7 +6,7 @@ import accordant
 import pytest
 
 from tests.compiling import compile_text
-from tests.features.data.tools import error_of, validation, verified
+from tests.features.data.tools import error_of, statuses, validation
 
 ROWS = """protocol Rows
 enum Id: One, Two
@@ -257,5 +257,4 @@ def test_an_assignment_changes_one_field(tmp_path):
 safety kept: forall i: Id: Node.rows[i] is some implies Node.rows[i].owner = 7
 safety small: forall i: Id: Node.rows[i] is none or Node.rows[i].n < 2
 """
-    result = verified(COUNTERS + claims, tmp_path)
-    assert [result.claim(name).status for name in ("kept", "small")] == ["proved", "refuted"]
+    assert statuses(COUNTERS + claims, tmp_path, "kept", "small") == ["proved", "refuted"]

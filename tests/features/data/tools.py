@@ -16,6 +16,11 @@ def verified(text, tmp_path, **options):
     return accordant.verify(spec, jobs=1, check=True, timeout=120, **options)
 
 
+def statuses(text, tmp_path, *names):
+    """Verify each claim by itself, since a violation leaves the others unchecked."""
+    return [verified(text, tmp_path, only=name).claim(name).status for name in names]
+
+
 def code_of(text):
     return emit(compile_text(text).protocol, spec_path="test.accord", proved=False)
 
