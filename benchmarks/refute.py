@@ -105,7 +105,9 @@ def report(specs: Mapping[str, str], given: argparse.Namespace, folder: Path) ->
         search = Run("", 0.0) if name.startswith(LIVENESS) else run(template, *alone, str(path))
         verify = ("accordant", "verify", str(path), *options, "--seed")
         runs = [run(template, *verify, str(seed)) for seed in range(given.seeds)]
-        statuses = [json.loads(one.output or "{}").get("status", "no report") for one in runs]
+        statuses = [
+            json.loads(one.output)[0]["status"] if one.output else "no report" for one in runs
+        ]
         is_right &= {*statuses} <= {"refuted", *_MISSED}
         if search.output and statuses[0] == "refuted":
             ratios.append(runs[0].cpu / search.cpu)

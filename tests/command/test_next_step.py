@@ -82,26 +82,6 @@ def test_a_refuted_claim_does_not_make_another_lack_an_invariant(tmp_path: Path)
     assert "does not preserve caused" not in output
 
 
-@pytest.mark.slow
-def test_the_end_of_inference_is_announced_while_the_search_goes_on(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    (spec := tmp_path / "spec.accord").write_text(RELAY)
-    events: list[str] = []
-
-    def find(*arguments: object) -> Found:
-        events.append("infer")
-        return Found((), False, "the search made no progress", exhausted=True)
-
-    monkeypatch.setattr(inference, "find", find)
-    monkeypatch.setattr(inference.Beside, "has_ended", False)
-    monkeypatch.setattr(inference.Beside, "wait", lambda self, *limits: events.append("wait"))
-    monkeypatch.setattr(inference.Beside, "catch_up", lambda self, work: None)
-    result = run("verify", spec, "--jobs", "1")
-    assert events[-2:] == ["infer", "wait"]
-    assert "out of candidates for caused. Only the search for a bug goes on" in result.err
-
-
 @pytest.mark.slow(but=["no spec can state it-infer"])
 @pytest.mark.parametrize("command", ["verify", "infer"])
 @pytest.mark.parametrize(

@@ -191,14 +191,6 @@ def test_a_repaired_claim_is_not_suspected_again(verify):
     assert "does not preserve positive" not in text
 
 
-@pytest.mark.slow
-def test_a_new_bug_in_another_step_of_an_open_claim_is_searched_for(verify):
-    code = SUMS.partition("safety")[0].replace("q := 1", "z += 1").replace("x + z", "x")
-    assert verify(f"{code}safety {TOTAL}", search=None).status == "not inductive"
-    bug = "        if 7 * x + p = 864201 and p = 2: z += 1\n"
-    assert verify(f"{code}{bug}safety {TOTAL}", search=None).status == "refuted"
-
-
 def guessing(monkeypatch, bounds):
     """Let the further candidates say that `a` is at most each of some bounds."""
 

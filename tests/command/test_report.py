@@ -301,4 +301,4 @@ def test_a_refuted_spec_counts_claims_and_blames_no_true_one() -> None:
     (shown,) = part["executions"]
     assert "twice: in step 2, and again in step 3" in shown["because"][-1]
     assert "timed out, although it ran" in shown["steps"][1]["event"]
-    assert {name for one in part["spec"]["regions"] for name in one["broken"]} == {"charged_once"}
+    assert not any(one["broken"] for one in part["spec"]["regions"])

@@ -215,9 +215,8 @@ def test_a_violation_from_a_worker_counts(monkeypatch):
         return nullcontext()
 
     monkeypatch.setattr(background, "searching", searching)
-    monkeypatch.setattr(NoveltySearch, "find", lambda *_: None)
     with closing(BugSearch(Question(model, ("caused",), inf), pool=object())) as search:
-        search.take_steps(EARLY_STEPS + 1, ("caused",))
+        search.ask_workers()
         assert search.has_found
         assert [one.name for one in search.executions] == ["caused"]
 

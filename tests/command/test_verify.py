@@ -511,7 +511,7 @@ def test_each_execution_is_told_once(work: Path) -> None:
     assert only.count("\n       n.went = true") == 1
     assert "goes is matched by the same execution\n" in only
     only = run("verify", "broken.accord", "--only", "not_alone").out
-    assert "never_goes and not_alone are violated by this execution" in only
+    assert "\nnot_alone is violated by this execution" in only
 
 
 @pytest.mark.slow

@@ -17,7 +17,6 @@ from types import SimpleNamespace
 from typing import Any
 
 import pytest
-from accordant.deadline import spend
 from accordant.modelcheck import background
 from accordant.prove.request import Resources, Strategy
 from accordant.prove.solve import Answer, solve
@@ -102,18 +101,15 @@ def test_commands_say_the_same(cluster: Any, work: Path) -> None:
 @pytest.mark.slow
 @pytest.mark.usefixtures("work")
 def test_the_workers_search_for_a_bug_too(cluster: Any, monkeypatch: pytest.MonkeyPatch) -> None:
-    def in_vain(question: Any, search: Any) -> Iterator[Any]:
-        while True:
+    def in_vain(search: Any, *_: Any) -> None:
+        while search._has_workers and not search.has_found:
             time.sleep(0.05)
-            spend(0.05)
-            yield from ((name, search.not_reached(name)) for name in question.names)
 
-    monkeypatch.setattr(background, "answers", in_vain)
-    monkeypatch.setattr(background, "first_look", lambda *_: {})
+    monkeypatch.setattr(background.BugSearch, "_search_here", in_vain)
     there = ("--jobs", "1", "--no-cache", "--workers", "dask://{}:{}".format(*address(cluster)))
     result = run("verify", "forgetful.accord", *there)
     assert (result.code, result.err) == (1, "")
-    assert "one_value is violated" in result.out
+    assert "violated by this execution" in result.out
     assert run("verify", "once.accord", *there).code == 0
 
 

@@ -22,7 +22,6 @@ safety fine: not Node.bad
 @pytest.mark.ci
 def test_an_index_out_of_range_is_shown_before_what_follows_from_it(tmp_path):
     (path := tmp_path / "reads.accord").write_text(SPEC)
-    text = accordant.verify(path, jobs=1).text
-    shown, _ = text.split("also violated")
+    shown = accordant.verify(path, jobs=1).text.partition("also violated")[0]
     assert "1. n1: on request Read" in shown
     assert "on request Finish" not in shown

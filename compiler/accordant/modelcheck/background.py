@@ -123,7 +123,7 @@ class BugSearch:
         self._unshortened: Found | None = None
         self._found = threading.Event()
         self._running, self._lock = ExitStack(), threading.Lock()
-        self._is_closed = self._has_all_seeds = False
+        self._is_closed = self._has_all_seeds = self._has_workers = False
         if self._count:
             self._start(0)
 
@@ -175,7 +175,7 @@ class BugSearch:
 
     def unless_found[Result](self, run: Callable[[], Result]) -> Result | None:
         """Return the result of `run`, unless another process finds a violation meanwhile."""
-        is_alone = self._is_closed or not (self._count or self._has_all_seeds)
+        is_alone = self._is_closed or not (self._count or self._has_workers)
         return run() if is_alone else unless(self._found, run)
 
     def beside[Result](self, run: Callable[[], Result], steps: float) -> Result | None:
@@ -204,6 +204,14 @@ class BugSearch:
         finally:
             own.due, own.pause = inf, earlier
 
+    def ask_workers(self) -> None:
+        """Let the workers search too, if there are any. That takes them from the proof."""
+        with self._lock:
+            if self._pool is not None and not (self._is_closed or self._has_workers):
+                self._has_workers = True
+                task = self.question.model, self.question.names, self.question.seed
+                self._running.enter_context(searching(self._pool, *task, self._receive))
+
     def take_steps(self, steps: int, names: Sequence[str]) -> None:
         """Search for violations of some of the claims, until there are so many steps in all.
 
@@ -211,8 +219,6 @@ class BugSearch:
         """
         if not self._count:
             self._search_here(names, min(work_of_steps(steps), self.question.work), steps)
-            if steps > EARLY_STEPS and not self.has_found:
-                self._start_other_seeds()
             return
         first = self._processes[0]
         while self._news[0].is_early and not (first.has_ended or self._found.is_set()):
@@ -253,14 +259,11 @@ class BugSearch:
 
     def _start_other_seeds(self) -> None:
         with self._lock:
-            if self._is_closed or self._has_all_seeds or not (self._count or self._pool):
+            if self._is_closed or self._has_all_seeds:
                 return
             self._has_all_seeds = True
             for number in range(1, self._count):
                 self._start(number)
-            if self._pool is not None:
-                task = self.question.model, self.question.names, self.question.seed
-                self._running.enter_context(searching(self._pool, *task, self._receive))
 
     def _take(self, number: int, news: _News) -> None:
         self._news[number] = news

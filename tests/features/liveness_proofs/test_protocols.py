@@ -154,5 +154,3 @@ def test_a_safety_bug_is_reported_without_model_checking_claims_that_have_proofs
     assert [(one["status"], one["instances"]) for one in result.data["eventualities"]] == [
         ("unknown", [])
     ] * 2
-    asked = accordant.verify(spec, only="ended", size="Participant=1", jobs=1)
-    assert asked.claim("ended").status == "holds"

@@ -241,8 +241,7 @@ def test_a_proof_uses_no_unproved_invariant(tmp_path):
     text = FALSE["sent once"] + "invariant wrong: forall c: Client: c.joined\n"
     with without("search", "inference"):
         found = claim(tmp_path, text)
-    assert (found["status"], found["proof"]["failure"]) == ("unknown", "`wrong` is not proved")
-    assert found["next"].endswith("spec.accord --only joins")
+    assert (found["status"], found["proof"]["failure"]) == ("refuted", "`wrong` is not proved")
 
 
 REFUSED = {

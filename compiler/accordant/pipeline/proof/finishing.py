@@ -21,7 +21,7 @@ from accordant.prove.effort.policy import FULL, QUICK
 from accordant.prove.observer import Progress
 from accordant.prove.options import VerifyOptions
 from accordant.stopwatch import proof_seconds, timed
-from accordant.verdict import Possible, Report, Unknown
+from accordant.verdict import NOT_CHECKED, Possible, Report, Unknown
 lazy from accordant.pipeline.proof.alternatives import with_others
 lazy from accordant.pipeline.proof.excluding_lemma import with_excluding_lemma
 lazy from accordant.pipeline.proof.failing_step import with_likely_step
@@ -69,9 +69,11 @@ def _not_tried(report: Report, settings: VerifySettings, *, can_infer: bool) -> 
         yield "inference"
     if is_open or (settings.counterexamples > 1 and report.executions):
         yield "the long search for a counterexample"
-    checks = (*report.linearizabilities, *report.in_instances, *report.scenarios)
+    every = (*report.linearizabilities, *report.in_instances, *report.scenarios)
+    checks = [check for check in every if check.verdict is not NOT_CHECKED]
+    proofs = (one for one in report.eventualities if one.verdict is not NOT_CHECKED)
     # A written proof of liveness also needs a search, for an execution in which its goal is due.
-    if any(result.is_open for result in report.eventualities) or any(
+    if any(result.is_open for result in proofs) or any(
         check.status == "unknown" or (isinstance(check.verdict, Possible) and check.verdict.skipped)
         for check in checks
     ):

@@ -78,7 +78,8 @@ def first_state(
 def final_report(state: SpecState) -> Report:
     """Return the report after the last stage, and pass on the verdicts that were held back."""
     options, search, report = state.options, state.search, state.report
-    if state.has_violation and options.stops_at_bugs:
+    is_cut_short = report is not None and bool(report.executions) and not state.is_decided
+    if (state.has_violation or is_cut_short) and options.stops_at_bugs:
         report = refuted_report(state)
     else:
         assert report is not None  # the stage of the verdicts cannot be skipped

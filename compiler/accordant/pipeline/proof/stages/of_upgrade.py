@@ -429,6 +429,7 @@ class _Proof(ProofState):
         options = self.options
         question = Question(real, tuple(names), options.search_seconds, options.seed)
         self.search = search = BugSearch(question, options.jobs, options.pool, self._begun)
+        search.ask_workers()
         search.take_steps(steps_for(real).before_inference, names)
         for lost, start in starts.items():
             if seconds >= 1 and not search.has_found:

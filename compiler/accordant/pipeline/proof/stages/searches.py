@@ -23,6 +23,9 @@ lazy from accordant.pipeline.proof.concrete_refutation import ConcreteRefutation
 
 _USUAL_TIMEOUT: Final = VerifyOptions().timeout
 
+_LEAST_WORK: Final = 0.005
+"""A search cannot be stopped sooner, so with less it does not begin."""
+
 _SHARE: Final = 0.25
 """With one job, the most of the time limit that the search gets after inference."""
 
@@ -60,7 +63,9 @@ def more(state: SpecState) -> None:
         is_long = state.is_full and not (state.report and state.report.status == "refuted")
         steps = steps_for(state.one.model).before_inference if is_long else EARLY_STEPS
         state.progress(0, 1, "searching for a counterexample")
-        _search(state).take_steps(steps, names)
+        search = _search(state)
+        search.ask_workers()
+        search.take_steps(steps, names)
 
 
 def last(state: SpecState) -> None:
@@ -91,6 +96,8 @@ def _patience(options: VerifyOptions) -> float:
 
 def _most_work(options: VerifyOptions) -> float:
     """Return the work of the whole search."""
+    if options.search_seconds < _LEAST_WORK:
+        return 0.0
     return options.search_seconds * (1.0 if options.is_search_given else _patience(options))
 
 
