@@ -93,7 +93,7 @@ class Cause(StrEnum):
     UNTESTED = "untested"
     """The claim could not have failed in any instance that was checked completely."""
     HANDLER_NOT_RUN = "handler_not_run"
-    """A handler has not run in any instance that decides the claim."""
+    """A handler, or an outcome of a condition, occurs in no instance that decides the claim."""
     MAY_RAISE = "may_raise"
     """An assertion is not proved in code that the claim depends on."""
     NOT_PROBED = "not_probed"
@@ -441,11 +441,11 @@ class Possible(Struct, frozen=True):
 
     `budget`: in words, the bounds on executions, such as those on crashes or on the values of a
     type. `bounded`: for each of them, the name in a scope of a size that enlarges it. `ran`: the
-    handlers that ran in the deciding instances. `probed`: how far the search from deep states has
+    handlers and branches that ran in the deciding instances. `probed`: how far the deep search has
     looked; if it could not run, `unprobed` says why. `cautions`: why this pass says little.
     `largest`: the option that selects the largest deciding instance. `is_probe_late`: the search
-    from deep states ran out of time. `may_miss_branches`: so did the search for the branches in
-    `ran`, or it has failed. `histories`: how far the search for long histories has looked.
+    from deep states ran out of time. `histories`: how far the search for long histories has looked.
+    `is_sized`: the user has chosen sizes, and nothing is said of any others.
     """
 
     instances: tuple[Explored, ...]
@@ -458,8 +458,8 @@ class Possible(Struct, frozen=True):
     cautions: tuple[str, ...] = ()
     largest: tuple[str, ...] = ()
     is_probe_late: bool = False
-    may_miss_branches: bool = False
     histories: DeepBound | None = None
+    is_sized: bool = False
 
 
 class PossibilityResult(Struct, frozen=True):

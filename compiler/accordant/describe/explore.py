@@ -14,7 +14,7 @@ from accordant.model.system import Model
 from accordant.model.term import INT
 from accordant.modelcheck.explicit.exhaustive import NO_COMPILER, Exploration, Visited
 from accordant.modelcheck.instances.handler_sizes import covering
-from accordant.modelcheck.instances.needs import least_quorum, meets, value_quorums
+from accordant.modelcheck.instances.needs import meets
 from accordant.modelcheck.instances.scope import TICKS, Scope, faults, size_option
 from accordant.report.text.plurals import plural
 
@@ -27,12 +27,13 @@ def exploration(
     `is_sized`: whether the user has given sizes.
     """
     model, violated = one.model, None if found.found is None else found.found.name
-    caution = _not_exercised(model, one.source.path, found)
+    caution = _never_ran(model, one.source.path, found)
     return doc.Exploration(
         **common.spec_header(one, status),
         reason=unchecked(model, one.source.path, found, is_sized) or None,
         deep=common.deep(found.deep),
         cautions=[caution] if is_sized and caution else [],
+        sized=is_sized,
         ending=found.ending,
         resumable=bool(found.saved),
         engine="native" if found.without is None else "evaluator",
@@ -90,27 +91,6 @@ def _instance(model: Model, instance: Visited) -> doc.Instance:
     )
 
 
-def _not_exercised(model: Model, path: str, found: Exploration) -> str:
-    """Say what the complete instances are too small for, and what to run; or nothing."""
-    return _never_formed(model, path, found) or _never_ran(model, path, found)
-
-
-def _never_formed(model: Model, path: str, found: Exploration) -> str:
-    """Say which quorum of values no complete instance forms, for some parameters; or nothing."""
-    whole = [v.scope for v in found.visited if v.complete and v.states and found.found is None]
-    for quorum in value_quorums(model):
-        sort = quorum.of.name
-        least = {scope: least_quorum(quorum, scope) for scope in whole}
-        formed = {s.parameters for s, n in least.items() if n is not None and n <= s.size(sort)}
-        for scope in (one for one in whole if one.parameters not in formed):
-            command = common.command("verify", path)
-            if size := least[scope]:
-                larger = scope.resized(sort, size)
-                command = common.command("explore", path, *size_option(model, larger))
-            return f"no fully explored instance can form the quorum {quorum.name}; run `{command}`"
-    return ""
-
-
 def _never_ran(model: Model, path: str, found: Exploration) -> str:
     """Say which reachable handlers ran in no complete instance, and where they do; or nothing."""
     if found.found is not None or not found.missing:
@@ -157,4 +137,6 @@ def unchecked(model: Model, path: str, found: Exploration, is_sized: bool = Fals
                 f"no instance with {what} was fully explored; "
                 f"{run('explore', *size_option(model, scope))}"
             )
-    return "" if is_sized else _not_exercised(model, path, found)
+    if (doubt := found.doubt) is not None:
+        return doubt.reason + f"; {run('explore', *doubt.options)}" * bool(doubt.options)
+    return "" if is_sized else _never_ran(model, path, found)

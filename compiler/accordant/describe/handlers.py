@@ -13,7 +13,7 @@ from accordant.report.text.instances import a_few
 _NEVER: Final = {
     Outcome.TRUE: "was never true",
     Outcome.FALSE: "was never false",
-    Outcome.REFUSES: "never reached its limit",
+    Outcome.REFUSES: "was never false",
 }
 _NEVER_IN_LOOPS: Final = _NEVER | {
     Outcome.TRUE: "never had a further element",
@@ -37,11 +37,8 @@ def handler_list(model: Model, names: Collection[str]) -> str:
     return a_few(handler_titles(model, names))
 
 
-def branch_warning(unrun: Iterable[Branch], every: Collection[Branch], was_stopped: bool) -> str:
-    """Say which branches were not seen to run. One that was never reached has both outcomes.
-
-    If the search for them `was_stopped`, they may have run all the same.
-    """
+def branch_list(unrun: Iterable[Branch], every: Collection[Branch]) -> str:
+    """Say which branches were not seen to run. One that was never reached has both outcomes."""
     words: dict[str, str] = {}
     for branch in unrun:
         span = branch.span
@@ -51,13 +48,7 @@ def branch_warning(unrun: Iterable[Branch], every: Collection[Branch], was_stopp
         subject = f"{part}`{span.text}` (line {span.line}{where})"
         never = _NEVER_IN_LOOPS if _is_of_loop(span) else _NEVER
         words[subject] = "was never reached" if subject in words else never[branch.outcome]
-    if was_stopped:
-        return (
-            f"it is not known whether the verdict covers each outcome of {', '.join(words)}, "
-            "since the search for the branches that have run was stopped early"
-        )
-    named = ", ".join(f"{subject} {never}" for subject, never in words.items())
-    return f"in the states that were seen, {named}; the verdict does not cover that case"
+    return ", ".join(f"{subject} {never}" for subject, never in words.items())
 
 
 def _is_of_loop(span: Span) -> bool:

@@ -270,6 +270,7 @@ class ModelChecked(Record, frozen=True, kw_only=True):
     - `budget` gives the bounds within which the claim holds, such as `up to 2 crashes`.
     - `deep` describes the search that starts from states deep in a random run.
     - `cautions` lists reasons not to rely on the verdict `holds`.
+    - `sized` is true if that verdict is only about the sizes that `--size` has chosen.
     - `cause` says to a program why model checking gave no verdict, and `reason` to a person.
     - `outline` is an unfinished `proof:` for an undecided claim that has none. Comments mark the
       steps that fail. `unshown` summarises it.
@@ -296,6 +297,7 @@ class ModelChecked(Record, frozen=True, kw_only=True):
     next_caveat: str | None = None
     deep: DeepSearch | None = None
     cautions: list[str] = []
+    sized: bool = False
     cause: Cause | None = None
     outline: str | None = None
     unshown: UnshownProgress | None = None

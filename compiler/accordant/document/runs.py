@@ -50,6 +50,7 @@ class Exploration(Document, frozen=True, kw_only=True, tag="explore"):
     - `unsure` lists the claims that fail only because an instance has run out of values.
     - `deep` describes the random search of larger instances.
     - `cautions` lists reasons not to rely on a pass.
+    - `sized` is true if a pass is only about the sizes that `--size` has chosen.
     """
 
     reason: str | None
@@ -71,6 +72,7 @@ class Exploration(Document, frozen=True, kw_only=True, tag="explore"):
     searched: str | None
     deep: DeepSearch | None = None
     cautions: list[str] = []
+    sized: bool = False
 
 
 class Violation(Record, frozen=True):

@@ -25,9 +25,13 @@ from operator import or_
 from accordant.finite.active_domain import ActiveDomain, empty_before_use
 from accordant.finite.domains.collections import computed_sorts
 from accordant.finite.domains.integers import OTHER
+from accordant.finite.domains.listed_quorums import listed
 from accordant.finite.domains.naming import element_names
+from accordant.finite.domains.quorums import quorum_sets
 from accordant.finite.domains.rigid import all_sets, constants
 from accordant.finite.evaluate import carrier
+from accordant.finite.fast.counted_quorums import Met
+from accordant.finite.fast.normal_form import as_count
 from accordant.finite.runs.sweeps import holds_when_unused, sweeps, swept_above
 from accordant.finite.steps.successors import extend, machine
 from accordant.finite.structure import Row, Structure, Value
@@ -102,12 +106,11 @@ class Unbounded:
 def endless_opaque(model: Model) -> frozenset[Sort]:
     """Return the opaque sorts that always have a further value.
 
-    The values of a type with a quorum are voters, of which there is a fixed number, as of nodes.
-    No `assume` about constants can range over all values of a type, so none limits their number.
+    No `assume` about constants can range over all values of a type, and no quorum's threshold can
+    depend on their number. So nothing limits it.
     """
-    counted = {quorum.of for quorum in model.quorums}
     opaque = frozenset(declaration.sort for declaration in model.sorts_of(OpaqueSort))
-    return opaque - counted - {model.call_sort}
+    return opaque - {model.call_sort}
 
 
 def open_opaque(model: Model, formula: Term) -> list[Sort]:
@@ -196,6 +199,8 @@ class _Certain:
             return term
         if not isinstance(term, Quantified):
             return rebuild(term, lambda child: self._bounded(child, nested))
+        if as_count(term) is not None:
+            return term  # further values between two others are real ones too
         further = frozenset[Var]()
         if term.kind == "forall":
             further = self._domain.open(term) - self._low(term.body)
@@ -271,6 +276,13 @@ def with_opaque_values(model: Model, state: Structure, sorts: Iterable[Sort]) ->
         element = f"further {sort}{len(state.carriers[sort])}"
         fixed = _constants_with(model, state, sort, element)
         state = extend(model, state, sort, element, constants=fixed)
+        for quorum in (one for one in listed(model) if one.of == sort):
+            assert quorum.met is not None
+            met = state.relations[quorum.met]
+            assert isinstance(met, Met)
+            for members in quorum_sets(quorum, state.carriers[sort], met.totals, met.parameters):
+                if element in members:
+                    state = extend(model, state, quorum.sort, members)
     return state
 
 

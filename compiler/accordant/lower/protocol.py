@@ -17,7 +17,7 @@ has crashed; its variables stay what they were, for formulas that speak of what 
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from functools import cached_property
-from typing import assert_never
+from typing import Literal, assert_never
 
 from msgspec.structs import astuple, replace
 
@@ -147,7 +147,7 @@ def lower(protocol: checked.Protocol) -> Model:
         initial=tuple(_initial(storage, protocol)),
         actions=tuple(actions),
         properties=tuple(
-            system.Property(p.kind, p.name, _closed(storage, p.body), p.span)
+            _property(storage, p.kind, p)
             for p in protocol.properties
             if p.kind in ("safety", "invariant")
         ),
@@ -230,6 +230,15 @@ def _outline(outline: checked.Outline) -> system.Outline:
 
 def _closed(storage: Storage, body: checked.Expression) -> Term:
     return Scope(storage, Names()).formula(body)
+
+
+def _property(
+    storage: Storage, kind: Literal["safety", "invariant"], property_: checked.Property
+) -> system.Property:
+    scope = Scope(storage, Names())
+    formula = scope.formula(property_.body)
+    compared = tuple(scope.compared.items())
+    return system.Property(kind, property_.name, formula, property_.span, compared=compared)
 
 
 def _possibility(storage: Storage, property_: checked.Property) -> system.Possibility:

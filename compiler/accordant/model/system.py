@@ -272,7 +272,7 @@ class Branch(Placed, frozen=True):
 
 
 type Compared = tuple[tuple[Term, Span], ...]
-"""The comparisons of integers that some code or claim makes, each with its place in the spec."""
+"""The tests of integers, ordered values and quorums in some code or claim, with their places."""
 
 
 class Action(Placed, frozen=True):
@@ -441,7 +441,7 @@ class Property(Placed, frozen=True):
     hidden variable; `of_steps` is what was written, and serves for hints and the vacuity check.
     """
 
-    beside: ClassVar[tuple[str, ...]] = (*Placed.beside, "of_steps")
+    beside: ClassVar[tuple[str, ...]] = (*Placed.beside, "of_steps", "compared")
 
     kind: Literal["safety", "invariant", "assertion"]
     name: str
@@ -449,6 +449,7 @@ class Property(Placed, frozen=True):
     span: Span | None = None
     supports: tuple[tuple[str, str], ...] = ()
     of_steps: Term | None = None
+    compared: Compared = ()
 
 
 class Possibility(Placed, frozen=True):

@@ -1,9 +1,10 @@
 """The parts of a spec's code that a check should have run: its handlers, and their branches.
 
 A *branch* is an outcome of an `if`, or the case that a limit in a guard, like `size(s) < 5`, keeps
-its handler from running. So is each outcome of any other comparison of integers, in the code or in
-the claim. A *sensor* for a part is an action that changes nothing, and is enabled wherever
-generated code would run that part. Graphs, searches and proofs all ask about sensors.
+its handler from running. So is each outcome of any other test of integers, ordered values or
+quorums, in the code or in the claim. A *sensor* for a part is an action that changes nothing, and
+is enabled wherever generated code would run that part. Graphs, searches and proofs all ask about
+sensors.
 """
 
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence, Set
@@ -35,6 +36,7 @@ from accordant.model.term import (
     Implies,
     Not,
     Or,
+    Quantified,
     Sort,
     Symbol,
     Term,
@@ -51,7 +53,7 @@ from accordant.model.term import (
 )
 from accordant.modelcheck.comparisons import Finder, Occurrence
 from accordant.modelcheck.handlers import handler_name
-from accordant.modelcheck.influence import Influence, variables_in
+from accordant.modelcheck.influence import Influence, Subject, variables_in
 
 
 class Outcome(Enum):
@@ -100,9 +102,7 @@ class _Way(NamedTuple):
     rounds: tuple[Var, ...] = ()
 
 
-def branches(
-    model: Model, influence: Influence, claim: Eventuality | Possibility | None = None
-) -> dict[str, Branch]:
+def branches(model: Model, influence: Influence, claim: Subject = None) -> dict[str, Branch]:
     """Return the branches that may affect a claim, under names that have no line numbers."""
     written: dict[Branch, None] = {}
     compared: dict[Branch, dict[_Test, None]] = {}
@@ -110,9 +110,9 @@ def branches(
         for way in _ways(model, action):
             if variables_in(action.unfolded(way.test)) <= influence.symbols:
                 written[way.branch] = None
-        for branch, test in _compared_in(model, action, influence.symbols):
+        for branch, test in _compared_in(model, action, influence.symbols, claim == "safety"):
             compared.setdefault(branch, {})[test] = None
-    for branch, test in () if claim is None else _compared_by(model, claim):
+    for branch, test in _compared_by(model, claim):
         compared.setdefault(branch, {})[test] = None
     places = {(one.span, one.role, one.caller) for one in written}
     others = (
@@ -124,7 +124,7 @@ def branches(
 
 
 def _compared_in(
-    model: Model, action: Action, mattering: Set[Symbol]
+    model: Model, action: Action, mattering: Set[Symbol], with_assertions: bool
 ) -> Iterator[tuple[Branch, _Test]]:
     """Yield the outcomes of an action's comparisons, on which some `mattering` symbols depend."""
     if action.skips or action.raises:
@@ -136,11 +136,13 @@ def _compared_in(
         len(updates) + 1 :
     ]
     options = (content.formula for content in action.contents if content.value is None)
+    asserted = action.assertions if with_assertions else ()
     sources = (
         *((part, finder.occurrences(part)) for part in tested),
         *((None, finder.occurrences(one.condition, one.rounds)) for one in action.branches),
         *((None, finder.occurrences(one.value, one.formals)) for one in updates),
         *((None, finder.occurrences(term)) for term in (*values, *options)),
+        *((None, finder.occurrences(one.formula, claimed=True)) for one in asserted),
     )
     timed = timed_symbols(model)
     readings = timed_parameters(action, timed)
@@ -160,14 +162,17 @@ def _compared_in(
                     yield branch, _Test(handler_name(action), test, one.rounds, within)
 
 
-def _compared_by(model: Model, claim: Eventuality | Possibility) -> Iterator[tuple[Branch, _Test]]:
+def _compared_by(model: Model, claim: Subject) -> Iterator[tuple[Branch, _Test]]:
     """Yield the outcomes of the comparisons in a claim."""
-    finder = Finder(claim.compared)
+    found: list[Occurrence] = []
     if isinstance(claim, Possibility):
-        found = [*finder.occurrences(claim.formula)]
-    else:
-        formulas = (claim.before, claim.after)
-        found = [one for term in formulas for one in finder.occurrences(term, claim.variables)]
+        found += Finder(claim.compared).occurrences(claim.formula)
+    elif isinstance(claim, Eventuality):
+        finder = Finder(claim.compared)
+        for term in (claim.before, claim.after):
+            found += finder.occurrences(term, claim.variables)
+    for own in model.properties if claim == "safety" else ():
+        found += Finder(own.compared).occurrences(own.formula, claimed=True)
     for one in found:
         if symbols_of(one.formula).isdisjoint(timed_symbols(model)):
             for outcome, test in _outcomes(model, one):
@@ -175,10 +180,18 @@ def _compared_by(model: Model, claim: Eventuality | Possibility) -> Iterator[tup
 
 
 def _outcomes(model: Model, occurrence: Occurrence) -> Iterator[tuple[Outcome, Term]]:
-    for outcome in (Outcome.TRUE, Outcome.FALSE):
-        test = occurrence.test(outcome is Outcome.TRUE, computed_sorts(model))
-        if test is not None:
-            yield outcome, test
+    """Yield the outcomes that a check has to see.
+
+    No check that passes sees a safety claim's conclusion fail. But one with a threshold may hold
+    only because the instance is too small for it, so it has to fail where its premises do not hold.
+    """
+    outcomes = [True, False]
+    if occurrence.claimed is not None:
+        outcomes = [not occurrence.claimed] * occurrence.has_threshold
+        occurrence = occurrence._replace(reached=TRUE)
+    for outcome in outcomes:
+        if (test := occurrence.test(outcome, computed_sorts(model))) is not None:
+            yield Outcome.TRUE if outcome else Outcome.FALSE, test
 
 
 def sensors(
@@ -215,6 +228,11 @@ def sensors(
             if name in names:
                 first = refused(actions[:number], replace(action, guard=guard), asking=False)
                 yield _sensor(first, f"{action.name} sensor {index}", name)
+
+
+def parts_run(handlers: Iterable[str], known: Collection[str]) -> set[str]:
+    """Return the parts for the `handler_name`s of some steps. A sensor's ends in its branch."""
+    return {branch if (branch := name.partition(".")[2]) in known else name for name in handlers}
 
 
 def asserting(sensor: Action) -> Action:
@@ -254,11 +272,15 @@ def _ways(model: Model, action: Action) -> Iterator[_Way]:
             part in parts
             and part not in conjuncts(action.assumption)
             and all(chosen.isdisjoint(free_variables(term)) for term in terms)
-            and any(one.sort == INT for term in terms for one in subterms(term))
+            and any(_may_count(one) for term in terms for one in subterms(term))
             and span != action.span  # that is the deadline of its timer
         ):
             branch = Branch(span, Outcome.REFUSES, *place)
             yield _Way(branch, _guard_before(action, part), negation(part))
+
+
+def _may_count(term: Term) -> bool:
+    return term.sort == INT or isinstance(term, Quantified)
 
 
 def _ways_of_tests(action: Action, wanted: Iterable[Branch]) -> Iterator[_Way]:

@@ -1,4 +1,4 @@
-"""Finds the spec's comparisons of integers in the model's terms.
+"""Finds the spec's tests of integers, ordered values and quorums in the model's terms.
 
 A filter or a conditional value is lowered only where it is used, and with other variables. So
 lowering just lists what it has compared, with the places in the spec. Here each term is matched
@@ -12,6 +12,7 @@ from typing import NamedTuple
 from accordant.diagnostics import Span
 from accordant.finite.fast.bounds import is_determined, spans
 from accordant.model.formulas.forms import numbered, rename
+from accordant.model.formulas.substitute import bound_variables
 from accordant.model.system import Compared
 from accordant.model.term import (
     INT,
@@ -42,6 +43,7 @@ class Occurrence(NamedTuple):
     """The comparison at `span` is evaluated for the values of `rounds` that satisfy `reached`.
 
     `part`: its number from 1, if that place makes several, as `x in 5..9` does; else 0.
+    `claimed`: the outcome without which a safety claim is violated there, unless it is a premise.
     """
 
     span: Span
@@ -49,6 +51,13 @@ class Occurrence(NamedTuple):
     formula: Term
     reached: Term
     rounds: tuple[Var, ...]
+    claimed: bool | None = None
+
+    @property
+    def has_threshold(self) -> bool:
+        """Whether it needs some number of values or steps to change, as `size(s) <= 4` does."""
+        is_counting = len(bound_variables(self.formula)) > 1
+        return is_counting or any(abs(one.value) > 1 for one in _numbers(self.formula))
 
     def test(self, outcome: bool, computed: Set[Sort]) -> Term | None:
         """Return when it has an outcome; None if that would range over all integers or lists."""
@@ -77,36 +86,44 @@ class Finder:
         atoms = [(one.operand if isinstance(one, Not) else one, one, at) for one, at in compared]
         for atom, formula, span in atoms:
             # The calls of a function compare other variables at the same place, with equal numbers.
-            kinds = [*dict.fromkeys(_numbers(other) for other, _, at in atoms if at == span)]
-            part = kinds.index(_numbers(atom)) + 1 if kinds[1:] else 0
+            kinds = [*dict.fromkeys(_limits(other) for other, _, at in atoms if at == span)]
+            part = kinds.index(_limits(atom)) + 1 if kinds[1:] else 0
             place = _Place(span, part, atom is formula)
             self._exact.setdefault(atom, place)
-            self._alike.setdefault((type(atom), _sides(atom)), place)
+            self._alike.setdefault(_shape(atom), place)
             if any(one.sort == INT for one in free_variables(atom).difference(parameters)):
                 self._open.append((atom, place))
         self._kinds = {type(atom) for atom in self._exact}
         self._fresh = numbered("round ")
 
-    def occurrences(self, term: Term, bound: Sequence[Var] = ()) -> Iterator[Occurrence]:
-        """Yield the comparisons in a term, which is evaluated for all values of `bound`."""
+    def occurrences(
+        self, term: Term, bound: Sequence[Var] = (), claimed: bool | None = None
+    ) -> Iterator[Occurrence]:
+        """Yield the comparisons in a term, which is evaluated for all values of `bound`.
+
+        `claimed` is true if it is a safety claim.
+        """
         if self._exact:
             rounds = {variable: self._fresh(variable) for variable in bound}
-            yield from self._within(rename(term, self._fresh, rounds), (), (*rounds.values(),))
+            renamed = rename(term, self._fresh, rounds)
+            yield from self._within(renamed, (), (*rounds.values(),), claimed)
 
     def _within(
-        self, term: Term, reached: tuple[Term, ...], rounds: tuple[Var, ...]
+        self, term: Term, reached: tuple[Term, ...], rounds: tuple[Var, ...], claimed: bool | None
     ) -> Iterator[Occurrence]:
         if type(term) in self._kinds and (place := self._place(term)) is not None:
             formula = term if place.is_positive else negation(term)
-            yield Occurrence(place.span, place.part, formula, conjunction(reached), rounds)
+            outcome = None if claimed is None else claimed == place.is_positive
+            yield Occurrence(place.span, place.part, formula, conjunction(reached), rounds, outcome)
         if isinstance(term, Quantified | Sum | Join):
             rounds += term.variables
         for child, conditions in _evaluated(term):
-            yield from self._within(child, (*reached, *conditions), rounds)
+            own = None if claimed is None else _claimed(term, child, claimed)
+            yield from self._within(child, (*reached, *conditions), rounds, own)
 
     def _place(self, term: Term) -> _Place | None:
         sides = _sides(term)
-        if found := self._exact.get(term) or self._alike.get((type(term), sides)):
+        if found := self._exact.get(term) or self._alike.get(_shape(term)):
             return found
         # A term may have taken the place of a bound integer, as of `n` in `{n in s where n > 9}`.
         for atom, place in self._open:
@@ -116,8 +133,32 @@ class Finder:
         return None
 
 
-def _numbers(term: Term) -> frozenset[Term]:
+def _numbers(term: Term) -> frozenset[Number]:
     return frozenset(part for part in subterms(term) if isinstance(part, Number))
+
+
+def _limits(term: Term) -> Hashable:
+    """Return what a test compares with. A counter's literal has a quantifier for each value."""
+    return _numbers(term), len(bound_variables(term)) if isinstance(term, Quantified) else 0
+
+
+def _shape(term: Term) -> Hashable:
+    return type(term), _sides(term), _limits(term)
+
+
+def _claimed(term: Term, child: Term, value: bool) -> bool | None:
+    """Return the value that a claim needs of a subterm, given the term's; None for a premise."""
+    match term:
+        case Not():
+            return not value
+        case And(operands=operands) | Or(operands=operands):
+            return value if isinstance(term, And) == value or child is operands[-1] else None
+        case Implies(right=right):
+            return value if child is right else None if value else True
+        case Ite(condition=condition):
+            return None if child is condition else value
+        case _:
+            return value
 
 
 def _sides(term: Term) -> tuple[frozenset[Symbol | Term | Sort], ...]:

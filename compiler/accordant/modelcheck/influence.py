@@ -1,4 +1,4 @@
-"""Which steps and variables can affect a liveness claim.
+"""Which steps and variables can affect a model-checked claim.
 
 A step *matters* if it changes a variable that matters, if it can take an event away from a handler
 that matters, or if it uses up an answer to a `fair` question. A variable matters if the claim reads
@@ -11,13 +11,16 @@ delays every timer, so there all that some guard reads matters.
 """
 
 from collections.abc import Iterable
-from typing import NamedTuple
+from typing import Literal, NamedTuple
 
 from accordant.finite.steps.priority import same_event
 from accordant.model.system import Action, Eventuality, Model, Possibility
 from accordant.model.term import Symbol, Term, symbols_of
-from accordant.modelcheck.untimed import with_arming
+from accordant.modelcheck.untimed import claims, with_arming
 lazy from accordant.modelcheck.liveness.observed import observed_terms
+
+type Subject = Eventuality | Possibility | Literal["safety"] | None
+"""A liveness claim, all properties and assertions, or None for linearizability."""
 
 
 class Influence(NamedTuple):
@@ -27,15 +30,17 @@ class Influence(NamedTuple):
     actions: frozenset[str]
 
 
-def influence_on(model: Model, claim: Eventuality | Possibility | None) -> Influence:
-    """Return what can affect a claim. Everything can affect linearizability, which is None."""
+def influence_on(model: Model, claim: Subject) -> Influence:
+    """Return what can affect a claim. Everything can affect linearizability."""
     actions = [with_arming(model, action) for action in model.actions]
     if claim is None:
         changed = frozenset[Symbol]().union(*(action.changed for action in actions))
         every = changed.union(symbol for symbol in model.symbols if symbol.mutable)
         return Influence(every, frozenset(action.name for action in actions))
     fair: tuple[str, ...] = ()
-    if isinstance(claim, Possibility):
+    if isinstance(claim, str):
+        symbols = variables_in(claims(model))
+    elif isinstance(claim, Possibility):
         symbols = variables_in([claim.formula])
     else:
         fair = claim.fair
@@ -51,6 +56,7 @@ def influence_on(model: Model, claim: Eventuality | Possibility | None) -> Influ
             later = (one for one in actions[number + 1 :] if one.name in mattering)
             if (
                 changes
+                or (claim == "safety" and action.assertions and not action.raises)
                 or any(question.name in fair for question in action.questions)
                 or any(same_event(action, one) for one in later)
             ):

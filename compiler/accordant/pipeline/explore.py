@@ -5,7 +5,7 @@ from pathlib import Path
 from time import monotonic
 
 from accordant.cache import default_directory
-from accordant.deadline import Deadline
+from accordant.deadline import Deadline, budget
 from accordant.describe.explore import exploration, unchecked
 from accordant.document import runs
 from accordant.errors import UsageError
@@ -23,6 +23,7 @@ from accordant.pipeline.files.saved_executions import save_executions as save
 from accordant.pipeline.operations import with_operations
 from accordant.pipeline.sizes import instance_sizes
 lazy from accordant.modelcheck.explicit.parallel import explore_shared
+lazy from accordant.pipeline.proof.explored import before_passing
 
 _SECONDS = 60.0
 """How long instances grow, if neither a time nor sizes are given."""
@@ -51,6 +52,11 @@ def explore(path: Path, settings: ExploreSettings, call: Call) -> runs.Explorati
     )
     deadline = Deadline(options.seconds)
     found = _explored(one.model, options, settings.workers, call)
+    is_sized = bool(settings.size)
+    if _status(one, found, is_sized) == "holds":
+        call.advance(0, None, "looking beyond these instances")
+        with budget(_SECONDS if settings.time is None else whole_command.remaining):
+            found = before_passing(one.model, found, options, is_sized)
     if (first := found.found) is not None:
         seconds = min(_ARMED_SECONDS, deadline.remaining)
         again = replace(options, seconds=seconds, claims=[first.name], saved=None, resume=False)
@@ -59,7 +65,6 @@ def explore(path: Path, settings: ExploreSettings, call: Call) -> runs.Explorati
         )
         found = replace(found, found=better)
     confirmed(one.model, found.found)
-    is_sized = bool(settings.size)
     document = exploration(one, found, _status(one, found, is_sized), operations, is_sized)
     call.report(document, Extras(one.source, warnings))
     if found.found is not None:

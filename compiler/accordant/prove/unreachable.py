@@ -23,17 +23,20 @@ from accordant.verdict import Proved
 def unreachable(
     without: Callable[[Set[str]], Model],
     names: Collection[str],
+    candidates: Sequence[Property],
     facts: Sequence[Axiom],
     cache: Cache | None,
     work: float,
 ) -> set[str]:
     """Return the `names` of those parts that are proved never to run, with so much `work`.
 
-    `without` gives the model for some of them. Its properties have been proved.
+    `without` gives the model for some of them. Its properties have been proved, unlike the
+    `candidates`.
     """
     deadline = allowance(work)
     left = set(names)
-    lemmas = dict(enumerate(dict.fromkeys(_denials(without(left).actions))))
+    guesses = (Property("invariant", "", one.formula) for one in candidates)
+    lemmas = dict(enumerate(dict.fromkeys((*guesses, *_denials(without(left).actions)))))
     while left and deadline.remaining > 0:
         model = without(left)
         claimed = {f"never {n}": replace(one, name=f"never {n}") for n, one in lemmas.items()}

@@ -519,6 +519,7 @@ def _checked(
         budget=verdict.budget or None if isinstance(verdict, Possible) else None,
         deep=None if passed is None else common.deep(passed.probed),
         cautions=[*verdict.cautions] if isinstance(verdict, Possible) else [],
+        sized=isinstance(verdict, Possible) and verdict.is_sized,
     )
 
 

@@ -6,7 +6,8 @@ counterexample. All bound variables are distinct, so later stages need not avoid
 """
 
 from collections.abc import Collection, Iterable, Mapping, Set
-from typing import assert_never
+from itertools import pairwise
+from typing import Final, assert_never
 
 from accordant.finite.fast.counted_quorums import (
     Count,
@@ -22,6 +23,7 @@ from accordant.model.formulas.forms import rebuild
 from accordant.model.formulas.operations import is_empty, joined
 from accordant.model.term import (
     BOOL,
+    ONE,
     TRUE,
     ZERO,
     And,
@@ -58,6 +60,9 @@ from accordant.model.term import (
     negation,
     summation,
 )
+
+_LONG_GAP: Final = 4
+"""Fewer values between two others are found sooner than all of them are counted."""
 
 
 class Normalizer:
@@ -132,6 +137,8 @@ class Normalizer:
                 ways = (Implies(left, right), Implies(right, left))
                 both_ways = conjunction(forall(term.variables, way) for way in ways)
                 return self._formula(both_ways, positive, names)
+            case Quantified() if (counted_gap := as_count(term)) is not None:
+                return self._formula(counted_gap, positive, names)
             case Quantified(kind=kind, variables=variables, body=body):
                 renamed = {variable: self.fresh(variable) for variable in variables}
                 inner = {**names, **renamed}
@@ -222,6 +229,32 @@ class Normalizer:
                 return binder(renamed.values(), self._term(body, {**names, **renamed}))
             case _:
                 return term
+
+
+def as_count(term: Quantified) -> Term | None:
+    """Return that many values lie between two others, if the term says so by naming each.
+
+    That is how a counter is compared with a literal, and a search for such values is exponential.
+    """
+    chain: list[Apply] = []
+    variables: list[Var] = []
+    rest: Term = term
+    while isinstance(rest, Quantified) and rest.kind == "exists":
+        variables += rest.variables
+        *first, rest = conjuncts(rest.body) or (TRUE,)
+        chain += (one for one in first if isinstance(one, Apply) and one.symbol.kind == "less")
+        if len(chain) != len(variables) or len(first) != 1:
+            return None
+    if len(variables) < _LONG_GAP or not (isinstance(rest, Apply) and rest.symbol.kind == "less"):
+        return None
+    low, high = chain[0].arguments[0], rest.arguments[1]
+    links = [one.arguments for one in (*chain, rest)]
+    is_closed = (free_variables(low) | free_variables(high)).isdisjoint(variables)
+    if not is_closed or links != [*pairwise((low, *variables, high))]:
+        return None
+    value = variables[0]
+    inside = conjunction((Apply(rest.symbol, (low, value)), Apply(rest.symbol, (value, high))))
+    return at_most(Number(len(variables)), summation((value,), ite(inside, ONE, ZERO)))
 
 
 def support(summand: Term) -> Term:

@@ -253,9 +253,10 @@ class Scope(Context):
                 compared = self._compare(expression)
                 if self.storage.compares_sets:
                     compared = without_sizes(self.storage, compared, self.names)
-                if not types.has_integer(expression.left.type):
-                    return compared
-                return self._noted(compared, expression.span, expression.left.type == types.INT)
+                if isinstance(expression.left.type, types.IntType | types.OrderedType):
+                    return self._noted(compared, expression.span, is_whole=True)
+                has_integer = types.has_integer(expression.left.type)
+                return self._noted(compared, expression.span) if has_integer else compared
             case checked.Member(element=element, set=container):
                 inside = self.contains(container, self.columns(element))
                 return (
@@ -264,7 +265,7 @@ class Scope(Context):
                     else inside
                 )
             case checked.Includes():
-                return self._includes(expression)
+                return self._noted(self._includes(expression), expression.span, is_whole=True)
             case checked.QuorumOf(quorum=quorum, base=base):
                 return self._has_base(self.term(quorum), base)
             case checked.InState():
@@ -310,12 +311,12 @@ class Scope(Context):
 
     # --- parts ---------------------------------------------------------------------------
 
-    def _noted(self, test: Term, span: Span, of_integers: bool = False) -> Term:
-        """Return a test, and list what it compares: two integers, or a value's parts and numbers.
+    def _noted(self, test: Term, span: Span, is_whole: bool = False) -> Term:
+        """Return a test, and list it as a comparison; or else its parts that compare numbers.
 
         Other values are padded with 0, so only greater numbers are taken to be the user's.
         """
-        if of_integers:
+        if is_whole:
             parts = [part for part in conjuncts(test) if not isinstance(part, Truth)]
         else:
             atoms = (part for part in subterms(test) if isinstance(part, AtMost | Equal))

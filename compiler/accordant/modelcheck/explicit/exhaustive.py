@@ -27,6 +27,7 @@ from accordant.finite.domains.settings import KINDS_WORK, untried_settings, with
 from accordant.finite.structure import Structure
 from accordant.model.system import Model
 from accordant.modelcheck.agenda import Agenda, Entry
+from accordant.modelcheck.code_parts import Branch, parts_run, sensors
 from accordant.modelcheck.explicit.breadth_first import Broken, EvaluatedVisit, Visit
 from accordant.modelcheck.explicit.few_values import few_values
 from accordant.modelcheck.explicit.growth import Growth
@@ -50,7 +51,7 @@ from accordant.native.build import NO_COMPILER as NO_COMPILER
 from accordant.native.build import NoCompiler
 from accordant.native.engine import BY_INSTANTS, BY_OFFSETS, BY_RANGE, Limits, Progress, Stop
 from accordant.turns import Turns, interleave
-from accordant.verdict import DeepBound, Reachable, joined
+from accordant.verdict import DeepBound, Reachable, Unknown, joined
 lazy from accordant.modelcheck.novelty.all_runs import AllRuns
 
 _PROBING = 60.0
@@ -127,7 +128,7 @@ class Exploration:
     since they are broken in instances only for lack of further values. `native`: whether the
     native engine did it; else `without` says why not. `saved`: whether it can be resumed.
     `missing`: the reachable handlers that ran in no complete instance, each with sizes at which it
-    does. `deep`: how far novelty search has looked.
+    does. `deep`: how far novelty search has looked. `doubt`: why complete instances are no pass.
     """
 
     visited: tuple[Visited, ...]
@@ -138,6 +139,7 @@ class Exploration:
     saved: bool = False
     missing: Mapping[str, Scope] = dataclasses.field(default_factory=dict)
     deep: DeepBound | None = None
+    doubt: Unknown | None = None
 
     @property
     def is_vacuous(self) -> bool:
@@ -161,7 +163,8 @@ class ExploreOptions:
     `sizes`: of roles, sorts and parameters, by name; those that are not given grow. `seconds`: None
     for no limit. `memory`: bytes. `claims`: see `Visit`. `saved`: a folder for visits that time or
     an interrupt has ended; with `resume` they continue. Unless instances are `reduced` (see
-    `searched`), they get only a beam search. `seed`: of the random searches.
+    `searched`), they get only a beam search. `seed`: of the random searches. `branches`: those
+    that `Visited.ran` lists beside the handlers, if they run.
     """
 
     sizes: Mapping[str, int] | None = None
@@ -173,6 +176,7 @@ class ExploreOptions:
     resume: bool = False
     reduced: bool = True
     seed: int = 0
+    branches: Mapping[str, Branch] = dataclasses.field(default_factory=dict)
 
 
 type Watch = Callable[[Scope, Progress], None]
@@ -529,7 +533,11 @@ def look(
 
     `searching`: the most work from when the first program is compiled.
     """
-    seen = _look(simplified(model, claims(model)), scope, options, until, watch, searching)
+    plain = simplified(model, claims(model))
+    if branches := options.branches:
+        added = sensors(plain, plain.actions, branches, branches)
+        plain = replace(plain, actions=(*plain.actions, *added))
+    seen = _look(plain, scope, options, until, watch, searching)
     return dataclasses.replace(seen, found=seen.found and retimed(model, seen.found))
 
 
@@ -574,7 +582,7 @@ def _look(
         progress = visit.progress
         stopped = ending in ("time", "interrupted") and options.saved is not None
         saved = stopped and visit.save(options.saved or Path())
-        ran |= visit.handlers_run()
+        ran |= parts_run(visit.handlers_run(), options.branches)
         visit.close()
         unsure.update(visit.unsure)
         states, distinct = states + progress.all_states, distinct + progress.states

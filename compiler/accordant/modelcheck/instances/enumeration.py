@@ -5,12 +5,11 @@ supplies the values of the parameters that go with them. Reports list the instan
 verdicts depend on them, so a change here changes results. `agenda` shares work among them.
 """
 
-from collections.abc import Collection, Container, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
 from itertools import combinations_with_replacement, islice, product
 from operator import mul
 from typing import Final
 
-from accordant.finite.domains.integers import counter_literals
 from accordant.finite.domains.links import burst
 from accordant.finite.domains.quorums import quorum_number
 from accordant.model.sorts import OpaqueSort, RoleSort
@@ -24,7 +23,6 @@ from accordant.modelcheck.instances.scope import (
     counted_roles,
     faults,
     is_single,
-    meets,
     sized_sorts,
     uniform_scopes,
     varied,
@@ -133,19 +131,22 @@ def search_scopes(model: Model, needs: Iterable[Needs] = ()) -> Iterator[tuple[i
 
 
 def quorum_scopes(
-    model: Model, quorums: Sequence[QuorumLayout], scope: Scope, given: Container[str] = ()
+    model: Model,
+    quorums: Sequence[QuorumLayout],
+    scope: Scope,
+    given: Container[str] = (),
+    beyond: int = GREATEST.opaque,
 ) -> Iterator[Scope]:
     """Yield variants of an instance with enough values for the `quorums`: each, and all together.
 
     A handler that waits for one does nothing with fewer. They have just enough, then one more, as a
     guard that is off by one needs, and then enough for two quorums that do not intersect.
+    Only sizes `beyond` the usual ones are yielded.
     """
     least = [(q.of.name, least_quorum(q, scope) or 0) for q in quorums if q.of.name not in given]
     for times, more in ((1, 0), (1, 1), (2, 0)):
         for some in (*([one] for one in least), sorted(least)):
-            needs = {
-                name: times * n + more for name, n in some if times * n + more > GREATEST.opaque
-            }
+            needs = {name: times * n + more for name, n in some if times * n + more > beyond}
             if (sizes := enlarged(model, scope.sizes, needs, scope.parameters)) != scope.sizes:
                 yield Scope(sizes, scope.parameters)
 
@@ -260,6 +261,8 @@ def small_instances(model: Model, given: Mapping[str, int] = {}) -> Iterator[tup
     """
     allowed: list[int] = []
     seen: set[Scope] = set()
+    firsts: list[Scope] = []
+    parametric = [quorum for quorum in value_quorums(model) if not quorum.is_fixed]
     for nodes, values, ordered in product((1, 2, 3), (1, 2), (2, 3)):
         sizes = _small(nodes, values, ordered)
         for scope, basic in _ranged(model, sizes, given):
@@ -267,14 +270,15 @@ def small_instances(model: Model, given: Mapping[str, int] = {}) -> Iterator[tup
                 allowed.append(nodes)
             needed = nodes in allowed[:2] if ordered == 2 else nodes == allowed[0]
             needed &= values == 1
+            firsts += [scope] * (needed and basic and nodes == allowed[0] and ordered == 2)
             if scope not in seen and (basic or needed):
                 seen.add(scope)
                 yield needed and basic, scope
-    for sizes, more in _for_thresholds(model, allowed[0], seen) if allowed else ():
-        for scope, basic in _ranged(model, sizes, {**more, **given}):
-            if basic and scope not in seen:
-                seen.add(scope)
-                yield False, scope
+    for scope in firsts:  # so that a quorum is formed with each value of its parameters
+        for larger in islice(quorum_scopes(model, parametric, scope, given, beyond=2), 1):
+            if larger not in seen:
+                seen.add(larger)
+                yield False, larger
     covered = {fault for scope in seen for fault in faults(model, scope)}
     roles = {d.sort.name for d in model.sorts_of(RoleSort)}
     others = dict.fromkeys(roles - counted_roles(model), 1)
@@ -321,22 +325,6 @@ def probe_scopes(model: Model, given: Mapping[str, int], ranks: int) -> Iterator
             if scopes:
                 yield max(scopes, key=lambda scope: len(faults(model, scope)))
                 break
-
-
-def _for_thresholds(
-    model: Model, nodes: int, seen: Collection[Scope]
-) -> list[tuple[Sizes, dict[str, int]]]:
-    """Return sizes with which each counter exceeds its literals, and each quorum can be formed."""
-    sizes = _small(nodes)
-    found = [{name: n + 2} for name, n in counter_literals(model).items() if n > 1]
-    for quorum in model.quorums:
-        name = quorum.of.name
-        if name not in sizes.by_name(model) or quorum.of in model.singles:
-            continue
-        if not any(meets(quorum, scope, scope.size(name)) for scope in seen):
-            larger = ((n, s) for n in range(3, 8) for s, _ in _ranged(model, sizes, {name: n}))
-            found += islice(({name: n} for n, scope in larger if meets(quorum, scope, n)), 1)
-    return [(sizes, more) for more in found]
 
 
 def _ranged(model: Model, sizes: Sizes, given: Mapping[str, int]) -> Iterator[tuple[Scope, bool]]:

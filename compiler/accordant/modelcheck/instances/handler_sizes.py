@@ -1,8 +1,4 @@
-"""Finds an instance in which a handler runs, if a check has not seen it run.
-
-A handler counts as reachable only if there is an execution of the code that runs it. So one that
-never runs keeps no check from passing; the checks for vacuity report that.
-"""
+"""Finds an instance in which a part of the code runs, if a check has not seen it run."""
 
 from collections.abc import Collection, Iterable, Iterator
 
@@ -11,11 +7,12 @@ from accordant.heuristics import heuristic
 from accordant.model.sorts import OpaqueSort, OrderedSort, RoleSort
 from accordant.model.system import Model
 from accordant.modelcheck.armed import with_armed_timers
-from accordant.modelcheck.handlers import handler_name, handlers, marked
+from accordant.modelcheck.handlers import handlers, marked
 from accordant.modelcheck.instances.enumeration import search_scopes, with_fewer_voters
 from accordant.modelcheck.instances.scope import Scope
 from accordant.modelcheck.novelty.instances import Instance
 from accordant.modelcheck.novelty.search import NoveltySearch
+from accordant.verdict import Reachable
 
 _WALKS = 0.1
 """The work of the search in each small instance."""
@@ -35,7 +32,7 @@ class HandlerSizes:
 
     def __init__(self, model: Model, seed: int = 0) -> None:
         self._model = model
-        self._seed = seed
+        self.seed = seed
         self._handlers = handlers(model)
         self.was_stopped = False
         self._searched: set[str] = set()
@@ -56,39 +53,14 @@ class HandlerSizes:
         new = self._handlers.keys() - {*ran, *self._searched, *self._found}
         self._searched |= new
         with heuristic("the search for handlers that can run"):
-            for name, scope in self._search(sorted(self._handlers[one].name for one in new)):
-                action = next(one for one in self._handlers.values() if one.name == name)
-                self.note([handler_name(action)], scope)
+            names = {self._handlers[name].name: name for name in sorted(new)}
+            model = marked(self._model, names)
+            model = with_armed_timers(model) if model.clocks is None else model
+            for scope, found in small_violations(model, [*names], self.seed):
+                self.note([names[found.name]], scope)
         if time_left() <= 0 and not new <= self._found.keys():
             self.was_stopped = True
         return self.known(ran)
-
-    def _search(self, names: list[str]) -> Iterator[tuple[str, Scope]]:
-        """Yield actions that run, each with an instance. Small instances are searched first."""
-        if not names:
-            return
-        model = marked(self._model, names)
-        model = with_armed_timers(model) if model.clocks is None else model
-        for _, scope in search_scopes(model):
-            search = NoveltySearch(model, seed=self._seed, instances=[Instance(scope)])
-            for found in [*search.violations(names, _WALKS)]:
-                names.remove(found.name)
-                yield found.name, self._least(model, found.name, search.instances[found.name])
-        deep = NoveltySearch(model, seed=self._seed)
-        for found in deep.violations(names, _DEEP) if names else ():
-            yield found.name, self._least(model, found.name, deep.instances[found.name])
-
-    def _least(self, model: Model, name: str, scope: Scope) -> Scope:
-        """Look for an action with fewer voters. Each one makes a check many times larger.
-
-        They may need one more of each ordered value, which costs a check less.
-        """
-        *smaller, _ = with_fewer_voters(model, scope)
-        for fewer in (one for own in smaller for one in (own, _with_more_values(model, own))):
-            search = NoveltySearch(model, seed=self._seed, instances=[Instance(fewer)])
-            if search.violation(name, _FEWER) is not None:
-                return search.instances[name]
-        return scope
 
     def _counted(self, scope: Scope) -> Scope:
         """Return the numbers of nodes and values of an instance, and its parameters."""
@@ -96,6 +68,34 @@ class HandlerSizes:
         sorts = {d.sort for d in model.sorts if isinstance(d, RoleSort | OpaqueSort | OrderedSort)}
         names = {sort.name for sort in sorts - {*model.singles, model.positions, model.call_sort}}
         return Scope(tuple(pair for pair in scope.sizes if pair[0] in names), scope.parameters)
+
+
+def small_violations(
+    model: Model, claims: Iterable[str], seed: int
+) -> Iterator[tuple[Scope, Reachable]]:
+    """Yield violations of some claims, each with its instance. Small ones are searched first."""
+    names = [*claims]
+    for _, scope in search_scopes(model) if names else ():
+        search = NoveltySearch(model, seed=seed, instances=[Instance(scope)])
+        for found in [*search.violations(names, _WALKS)]:
+            names.remove(found.name)
+            yield _least(model, search.instances[found.name], found, seed)
+    deep = NoveltySearch(model, seed=seed)
+    for found in deep.violations(names, _DEEP) if names else ():
+        yield _least(model, deep.instances[found.name], found, seed)
+
+
+def _least(model: Model, scope: Scope, found: Reachable, seed: int) -> tuple[Scope, Reachable]:
+    """Look for a violation with fewer voters. Each one makes a check many times larger.
+
+    They may need one more of each ordered value, which costs a check less.
+    """
+    *smaller, _ = with_fewer_voters(model, scope)
+    for fewer in (one for own in smaller for one in (own, _with_more_values(model, own))):
+        search = NoveltySearch(model, seed=seed, instances=[Instance(fewer)])
+        if (other := search.violation(found.name, _FEWER)) is not None:
+            return search.instances[found.name], other
+    return scope, found
 
 
 def _with_more_values(model: Model, scope: Scope) -> Scope:

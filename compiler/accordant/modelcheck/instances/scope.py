@@ -58,6 +58,9 @@ _GREATEST = 16
 _DRAWS = 2
 """The most extra values of a type of `fresh`, one for each further statement that draws it."""
 
+_FEW = 11
+"""A parameter with at most so many allowed values, like those from 0 to 10, takes all of them."""
+
 _LITERALS = 8
 """How many values at and above the spec's literals are tried for one parameter."""
 
@@ -341,7 +344,8 @@ def with_parameters(
     quorums and numbers of faulty nodes as one before. Greater parameters (more faults) come first:
     they are where a wrong threshold shows. They are no greater than the largest sort, unless the
     spec assumes that: then the least that it allows are taken. Every value of a parameter that is
-    used as an integer makes another scope. A parameter can be `given` any value.
+    used as an integer makes another scope, and so does each threshold of a quorum of values. A
+    parameter can be `given` any value.
     """
     if free_quorums or not model.assumptions:
         candidate = Scope(sizes, (), free_quorums)
@@ -349,7 +353,7 @@ def with_parameters(
             yield candidate
         return
     most = max((size for _, size in sizes), default=1)
-    integers = integer_parameters(model)
+    own = _own_parameters(model)
     fixed = {a.parameter: given[a.parameter] for a in model.assumptions if a.parameter in given}
     assumed = list(_assumed(model, sizes, range(most, -1, -1), fixed))
     greater: Sequence[int] = range(_GREATEST + 1)
@@ -362,7 +366,7 @@ def with_parameters(
     for candidate in assumed or islice(_assumed(model, sizes, greater, fixed), 1):
         quorums = tuple(quorum_sets(quorum, candidate) for quorum in model.quorums)
         faulty = tuple(most_faulty(byzantine, candidate) for byzantine in model.byzantine)
-        values = tuple(value for name, value in candidate.parameters if name in integers)
+        values = tuple(value for name, value in candidate.parameters if name in own)
         if all(quorums) and (quorums, faulty, values) not in seen:
             seen.add((quorums, faulty, values))
             yield candidate
@@ -373,16 +377,23 @@ def integer_parameters(model: Model) -> set[str]:
     return {s.declared for d in model.sorts_of(IntegerSort) for s in d.parameters}
 
 
+def _own_parameters(model: Model) -> set[str]:
+    """Return the parameters whose values differ in more than the quorums that an instance lists."""
+    counted = (q for one in model.quorums if one.met is not None for q in quantities(one.threshold))
+    return integer_parameters(model).union(q.name for q in counted if q.kind == "parameter")
+
+
 def varied(
     model: Model, sizes: tuple[tuple[str, int], ...], given: Mapping[str, int] = {}
 ) -> dict[Scope, bool]:
-    """Return the scopes of `with_parameters`, and more for the integer parameters not `given`.
+    """Return the scopes of `with_parameters`, and more for the parameters that are not `given`.
 
-    These take their two least values in all combinations; such scopes are *basic*, and map to true.
-    One at a time, each also takes its third value, and those at and above the `thresholds`.
+    Those that count integers or values take their two least values in all combinations; such scopes
+    are *basic*, and map to true. One at a time, each also takes its other values if it has only a
+    few, which is basic too. Otherwise it takes its third, and those at and above the `thresholds`.
     """
     found = dict.fromkeys(with_parameters(model, sizes, given=given), True)
-    names = sorted(integer_parameters(model) - given.keys()) if found else []
+    names = sorted(_own_parameters(model) - given.keys()) if found else []
 
     def scopes(values: Mapping[str, int]) -> list[Scope]:
         return list(with_parameters(model, sizes, given={**given, **values}))
@@ -390,10 +401,12 @@ def varied(
     least, further = list[list[int]](), list[Scope]()
     for name in names:
         low = min(dict(scope.parameters)[name] for scope in found)
-        allowed = (n for n in range(low, low + _GREATEST) if scopes({name: n}))
-        least.append([*islice(allowed, 2)])
+        allowed = [*islice((n for n in range(low, low + _GREATEST) if scopes({name: n})), _FEW + 1)]
+        least.append(allowed[:2])
+        if len(allowed) <= _FEW:
+            found |= {scopes({name: value})[-1]: True for value in allowed}
         near = sorted({n + d for n in thresholds(model) for d in (0, 1) if n + d > low})
-        for value in (*least[-1], *islice(allowed, 1), *near[:_LITERALS]):
+        for value in (*allowed[:3], *near[:_LITERALS]):
             further += scopes({name: value})[-1:]
     for row in product(*least) if names else ():
         found |= dict.fromkeys(scopes(dict(zip(names, row, strict=True))), True)

@@ -75,8 +75,8 @@ def solved_need(model: Model, sensors: Sequence[Action], work: float) -> Need | 
     )
     with suppress(OutOfTime):
         if execution := search.violation(sensors[0].handler, allowance(work / 2)):
-            return _need(model, sensors, execution.trace.states, execution.trace.steps, {})
-    return _need(model, sensors, [found.state], [found.step], dict(roomy.sizes))
+            return need_of(model, sensors, execution.trace.states, execution.trace.steps, {})
+    return need_of(model, sensors, [found.state], [found.step], dict(roomy.sizes))
 
 
 class _Solution(NamedTuple):
@@ -157,7 +157,7 @@ def _grown(model: Model, scope: Scope, names: Iterable[str]) -> Scope:
     return scope
 
 
-def _need(
+def need_of(
     model: Model,
     sensors: Sequence[Action],
     states: Sequence[Structure],

@@ -33,7 +33,7 @@ from accordant.model.system import GivenStep, Linearizability, Model, Property, 
 from accordant.model.term import Symbol, symbols_of
 from accordant.modelcheck import LATE, MORE_TIME, RAISE_LIMITS
 from accordant.modelcheck.bug_search import Search, SearchOptions
-from accordant.modelcheck.code_parts import Branch, sensors
+from accordant.modelcheck.code_parts import Branch, parts_run, sensors
 from accordant.modelcheck.confirm import confirmed
 from accordant.modelcheck.explicit.breadth_first import EvaluatedVisit, NativeVisit, Visit
 from accordant.modelcheck.explicit.exhaustive import begin, shortest_bound
@@ -368,9 +368,7 @@ class _Survey:
             try:
                 stop, found = self._run(visit, progress, counts=not width)
                 seen = visit.progress
-                for name in visit.handlers_run():  # that of a sensor ends in its branch
-                    branch = name.partition(".")[2]
-                    self._ran.add(branch if branch in self._unseen else name)
+                self._ran |= parts_run(visit.handlers_run(), self._unseen)
             finally:
                 visit.close()
             states, cut = states + seen.states, cut or bool(seen.limited)

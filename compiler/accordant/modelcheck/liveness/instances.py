@@ -19,15 +19,7 @@ from typing import Protocol
 from msgspec.structs import replace
 
 from accordant.cache import Cache, key_of
-from accordant.deadline import (
-    Deadline,
-    OutOfTime,
-    limited,
-    meter,
-    optional_time,
-    uncounted,
-    working_on,
-)
+from accordant.deadline import Deadline, OutOfTime, limited, uncounted, working_on
 from accordant.finite.domains.integers import inputs
 from accordant.finite.domains.links import burst
 from accordant.finite.domains.rigid import all_sets, constants
@@ -97,9 +89,6 @@ _HEAD_START = 1.0
 _DEEP, _AHEAD = 2.0, 0.2
 """The work of the probe, which every pass needs, and that of looking ahead at other instances, in
 relation to that for the present one."""
-
-_BRANCH_WORK = 3.0
-"""Seeing which branches have run may take as much work as the check, and at least this."""
 
 _GOALS = 500
 """In so many states of each instance, a goal is evaluated with further opaque values."""
@@ -186,7 +175,6 @@ class Survey:
     _too_large: set[Scope] = field(default_factory=set)  # those that needed it for their size
     _first: tuple[Scope, _Found] | None = None  # with a budget, while it is tried without
     _cut: Unknown | None = None  # the verdict on the first required instance that left its range
-    _was_hurried: bool = False  # whether the clock has ended the search for branches
     _done: int = 0  # instances of the plan
     _stage: str = ""
     _current: Scope | None = None
@@ -290,7 +278,7 @@ class Survey:
         survey.probe = self.probe
         survey.branches = self.branches
         verdict = survey.verdict()
-        if isinstance(verdict, Possible) and not (verdict.unprobed or survey._was_hurried):
+        if isinstance(verdict, Possible) and not verdict.unprobed:
             cache.put(key, verdict)
         is_late = isinstance(verdict, Unknown) and verdict.out_of_time
         if is_late and survey._checkpoint is not None:
@@ -299,53 +287,44 @@ class Survey:
 
     def verdict(self) -> Verdict:
         """Return the verdict. Raises `ReplayError` if the evaluator rejects a counterexample."""
-        begun = meter().done
         try:
             verdict = limited(None, self._verdict)
+            return self._with_branches(verdict) if isinstance(verdict, Possible) else verdict
         except MemoryError:
             reason = f"out of memory {self._stage}; lower --liveness-states"
             return Unknown(reason, held=self.held(), cause=Cause.MEMORY)
         except OutOfTime:
             return self._late()
-        if isinstance(verdict, Possible) and self.branches:
-            return self._with_branches(verdict, max(_BRANCH_WORK, meter().done - begun))
-        return verdict
 
-    def _with_branches(self, verdict: Possible, work: float) -> Possible:
-        """Add the branches that are seen to run. That takes nothing from any verdict's work."""
-        unseen, has_ended = dict(self.branches), False
-        own = self.forked()
-        guarded = heuristic("the search for the branches that have run")
-        with uncounted(), optional_time() as end, guarded, suppress(OutOfTime, MemoryError):
-            own.deadline = end.after_work(work)
-            scopes = sorted(self.deciding, key=self._cost_of_branches)
-            searched = [limited(None, partial(own._see_branches, one, unseen)) for one in scopes]
-            has_ended = all(searched)
-        self._was_hurried = bool(unseen) and end.seconds_left <= 0
-        ran = (*verdict.ran, *(name for name in self.branches if name not in unseen))
-        return replace(verdict, ran=ran, may_miss_branches=not has_ended)
+    def _with_branches(self, verdict: Possible) -> Possible:
+        """Add the branches that are seen to run. Raises `OutOfTime`.
+
+        That visits only states which were checked, so it needs no limit on its work.
+        """
+        unseen, own = dict(self.branches), self.forked()
+        self._stage = "in the search for the branches that have run"
+        with uncounted(), heuristic("the search for the branches that have run"):
+            own.deadline = Deadline(self.deadline.seconds_left)
+            for scope in sorted(self.deciding, key=self._cost_of_branches):
+                limited(None, partial(own._see_branches, scope, unseen))
+        ran = (name for name in self.branches if name not in unseen)
+        return replace(verdict, ran=(*verdict.ran, *ran))
 
     def _cost_of_branches(self, scope: Scope) -> tuple[bool, int]:
         """Order instances: those that need no compiling, and then those that show most."""
         states = self.explored[scope].states
         return states > _UNCOMPILED, -states
 
-    def _see_branches(self, scope: Scope, unseen: dict[str, Branch]) -> bool:
-        """Remove the branches that run in an instance; return whether all of it could be searched.
-
-        Raises `OutOfTime`.
-        """
+    def _see_branches(self, scope: Scope, unseen: dict[str, Branch]) -> None:
+        """Remove the branches that run in an instance. Raises `OutOfTime`."""
         is_large = self.explored[scope].states > _UNCOMPILED
         for start in self.initial_states(scope) or () if unseen else ():
             asked = with_sensors(self.asked_in(scope), unseen)
-            try:
+            with suppress(TooLarge):
                 instance = Instance(asked, self._start(scope, start), is_large)
                 note_branches(instance, unseen, self.states, self.deadline)
-            except TooLarge:
-                return False
             if not unseen:
                 break
-        return True
 
     def _verdict(self) -> Verdict:
         """Return the verdict of the small instances, unless another search finds a counterexample.

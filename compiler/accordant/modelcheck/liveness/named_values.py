@@ -4,27 +4,33 @@ A caller can always name an order that nobody has named before. So the search is
 state with one further value, then with two, and so on. If one search reaches the formula, so does
 the spec, since the steps are real ones.
 
-Steps can use up any number of values, so no search may have enough. The *view* of a state shows all
-further values of a type as the same one, and how many rows look alike, as far as a formula can
-count them. The state counts as stuck if the largest search that fits into the limits
+Steps can use up any number of values, so no search may have enough. The *profile* of a further
+value is all the rows that have it. The *view* of a state has the rows without further values, and
+how many further values have each profile, as far as a formula can count them. The state counts as
+stuck only if some search has visited all its states, and
 
 - has as many further values as one formula can tell apart, and
 - has no other views than the search with as many fewer values as one step can name.
 
-That detects a cutoff and does not prove one, so the counterexample states the number of values.
-Where the size of a set is compared with a literal, or with an integer that no step changes, views
-count rows beyond that number. With any other use of a sum over the type, they count all rows.
+Then each view occurs in a state that has unused values left for any step, so more of them lead to
+no further view. A search that ends at its limit says nothing either way. Views forget which further
+values share a row, so this is no proof, and the counterexample states the number of values.
+
+Views count beyond the size of a quorum, and beyond a literal or an unchanging integer with which
+the size of a set is compared. With any other use of a sum over the type, they count all values.
 """
 
 from collections import Counter, defaultdict
 from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Mapping, Sequence
-from typing import Final, Literal
+from typing import Final, Literal, cast
 
 from accordant.deadline import spend
 from accordant.finite.domains.collections import sorts_inside
+from accordant.finite.domains.listed_quorums import listed
+from accordant.finite.fast.counted_quorums import Met
 from accordant.finite.steps.priority import event_inputs
 from accordant.finite.structure import Structure, Value
-from accordant.finite.unbounded import endless_opaque, with_more_sets, with_more_values
+from accordant.finite.unbounded import SETS, endless_opaque, with_more_sets, with_more_values
 from accordant.model.formulas.substitute import bound_variables
 from accordant.model.layout import leaves
 from accordant.model.sorts import SetSort
@@ -82,6 +88,7 @@ class NamedValues:
         changed = {symbol for action in actions for symbol in action.changed}
         self._thresholds = {t for term in terms for t in _thresholds(term, self.sorts, changed)}
         read = {symbol for term in terms for symbol in symbols_of(term)}
+        self._quorums = [one for one in model.quorums if one.of in self.sorts and one.met in read]
         self._symbols = [one for one in model.symbols if one in read and one.mutable]
         given = (_given(model, action).count(sort) for sort in self.sorts for action in actions)
         self._has_picks = any(symbol.arguments[0] in self.sorts for symbol in orders(model))
@@ -108,7 +115,7 @@ class NamedValues:
             if reached is None:
                 break
             views.append({_view(changes, further, most) for changes in reached})
-            is_enough = count >= max(self._named, self._nested)
+            is_enough = count >= max(self._named, self._nested, self._quorum(state))
             is_stuck = is_enough and views[count] == views[count - self._named]
         return False if is_stuck else None, max(0, len(views) - 1)
 
@@ -118,7 +125,13 @@ class NamedValues:
             return float("inf")
         numbers = stored_integers(state, (t for t in self._thresholds if isinstance(t, Symbol)))
         numbers.update(t for t in self._thresholds if isinstance(t, int))
-        return max((self._nested, *(1 + abs(number) for number in numbers)))
+        return max((self._nested, self._quorum(state), *(1 + abs(number) for number in numbers)))
+
+    def _quorum(self, state: Structure) -> int:
+        """Return how many values it may take to form one of their quorums."""
+        known = (state.relations[one.met] for one in self._quorums if one.met is not None)
+        sizes = range(_MOST_VALUES + 1)
+        return max((next(filter(cast(Met, met).of, sizes), len(sizes)) for met in known), default=0)
 
     def _start(self, state: Structure, count: int) -> Structure | None:
         """Return a state with further values; None if it has too many sets.
@@ -126,6 +139,8 @@ class NamedValues:
         Each of them may use up ordered values, so there are more of these too.
         """
         model = self._model
+        if any(2 ** (len(state.carriers[one.of]) + count) > SETS for one in listed(model)):
+            return None
         more = with_more_sets(model, with_more_values(model, state, count, self.sorts))
         return None if more is None else with_orders(model, more)
 
@@ -188,8 +203,19 @@ def _is_size(term: Term) -> bool:
 
 
 def _view(changes: _Changes, further: _Further, most: float) -> Hashable:
-    alike = Counter(_renamed(change, further) for change in changes)
-    return frozenset((change, min(count, most)) for change, count in alike.items())
+    shared = frozenset(change for change in changes if not _inside(change, further))
+    profiles = _profiles(changes, further)
+    alike = Counter((further[value], frozenset(rows)) for value, rows in profiles.items())
+    return shared, frozenset((profile, min(count, most)) for profile, count in alike.items())
+
+
+def _profiles(changes: _Changes, further: _Further) -> dict[Value, list[Value]]:
+    """Return the rows of each further value that has some, without the names of such values."""
+    rows = defaultdict[Value, list[Value]](list)
+    for change in changes:
+        for value in _inside(change, further):
+            rows[value].append(_renamed(change, {**further, value: None}))
+    return rows
 
 
 def _sorted(changes: _Changes, further: _Further) -> _Changes:
@@ -197,11 +223,8 @@ def _sorted(changes: _Changes, further: _Further) -> _Changes:
 
     Any renaming is sound: the values are alike at the start, and only `pick` can tell them apart.
     """
-    rows = defaultdict[Value, list[int]](list)
-    for change in changes:
-        for value in _inside(change, further):
-            rows[value].append(hash(_renamed(change, {**further, value: None})))
-    used = sorted(rows, key=lambda value: (sorted(rows[value]), str(value)))
+    rows = _profiles(changes, further)
+    used = sorted(rows, key=lambda value: (sorted(map(hash, rows[value])), str(value)))
     names = {value: (further[value], number) for number, value in enumerate(used)}
     return frozenset(_renamed(change, names) for change in changes)
 

@@ -12,12 +12,16 @@ Two reductions leave out no violation:
   Any run can take it first, and then passes through states that no claim can tell from its own. No
   step is put off for ever, since each such step needs a call that has run, which is not private.
 
+A step cannot be taken if the instance lacks the next or fresh values that it needs. So the instance
+has as many spare values as one step can need. If a run uses one of them, its budget is enumerated
+again with more values.
+
 States are compared by fingerprints of 63 bits. A step that overflows ends the enumeration, and its
 budget does not count. No verdict rests on this: a claim that it does not violate stays open.
 """
 
 from collections import Counter, defaultdict
-from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Generator, Iterable, Iterator, Mapping, Sequence
 from enum import IntEnum
 from itertools import permutations, product
 from math import factorial
@@ -27,15 +31,17 @@ from accordant.deadline import OutOfTime, allowance, spend
 from accordant.finite.domains.collections import collection_sorts, computed_sorts, sorts_inside
 from accordant.finite.domains.rigid import constants
 from accordant.finite.structure import Structure
+from accordant.finite.unbounded import needed_sorts
 from accordant.model.clocks import NANOSECONDS
 from accordant.model.layout import leaves
+from accordant.model.system import Model
 from accordant.model.term import INT, Sort
 from accordant.modelcheck.explicit.starts import SELECTED_TICKS
 from accordant.modelcheck.instances.enumeration import run_scope
 from accordant.modelcheck.instances.initial_states import are_all
 from accordant.modelcheck.instances.needs import claim_needs
 from accordant.modelcheck.instances.scenario_carriers import has_all_sets
-from accordant.modelcheck.instances.scope import Scope, carriers
+from accordant.modelcheck.instances.scope import Scope, carriers, drawn_sorts
 from accordant.modelcheck.novelty.executions import Found
 from accordant.modelcheck.novelty.instances import Instance, initial_states
 from accordant.modelcheck.novelty.library import TURN, Library, libraries
@@ -58,6 +64,9 @@ _MOST_RENAMINGS: Final = 24
 _SLOTS, _GROWTH, _BYTES = 1 << 16, 24, 10
 """The first table of states, the next one in relation to the last states, and a slot's size."""
 
+_MOST_VALUES: Final = 64
+"""A type whose values run out grows up to this size."""
+
 _LARGEST: Final = 12
 """The most requests of a budget."""
 
@@ -65,7 +74,7 @@ _LARGEST: Final = 12
 class _State(IntEnum):
     """As in runs.c."""
 
-    RUNNING, COMPLETE, VIOLATED, BEYOND, FULL = range(5)
+    RUNNING, COMPLETE, VIOLATED, BEYOND, FULL, USED_UP = range(6)
 
 
 class AllRuns:
@@ -110,40 +119,61 @@ class AllRuns:
         assert search.compiled is not None
         known = search.compiled.seeds[0].library
         scope = run_scope(model, [*claim_needs(model, self.names).values()], self._sizes)
-        starts = [] if scope is None else initial_states(model, scope, allowance(1.0))
-        if scope is None or not starts:
+        if scope is None:
             return
         with libraries(known.described) as new:
             library = new(0)
-        instance, (amounts, pauses) = Instance(scope), _inputs(known)
+        budgets = [*_budgets(_has_faults(library))]
+        while (sort := (yield from self._turns_in(library, scope, budgets))) is not None:
+            size = 2 * scope.size(sort.name)
+            if sort.name in self._sizes or size > _MOST_VALUES:
+                return
+            scope = scope.resized(sort.name, size)
+            library.restart()
+
+    def _turns_in(
+        self, library: Library, scope: Scope, budgets: list[tuple[int, int]]
+    ) -> Generator[Found | None, None, Sort | None]:
+        """Remove the budgets that are complete. Return the type whose values ran out, if any."""
+        search, model, sorts = self._search, self._search.model, library.described.unit.sorts
+        assert search.compiled is not None
+        spare, whole = _spare_values(model, scope), scope
+        for sort, count in spare.items():
+            whole = whole.resized(sort.name, scope.size(sort.name) + count)
+        if not (starts := initial_states(model, whole, allowance(1.0))):
+            return None
+        instance, (amounts, pauses) = Instance(whole), _inputs(search.compiled.seeds[0].library)
         shown = scope if model.positions is None else scope.without(model.positions.name)
-        sizes, without = shown.describe(model), (*_left_out(library, scope, starts[0]),)
+        sizes, without = shown.describe(model), (*_left_out(library, whole, starts[0]),)
         slots, states, stored = _SLOTS, 0, [self._stored(library, instance, s) for s in starts]
         values = library.values(instance, starts[0])
         inputs = values.cells(amounts), values.cells(pauses)
-        for budget in _budgets(_has_faults(library)):
+        unused = values.cells(spare.get(sort, 0) for sort in sorts)
+        while budgets:
             before, states = states, 0
             for start, renamings in stored:
                 state = _State.FULL
                 while state == _State.FULL:
                     claims = library.flags(self.names)  # C keeps the pointer
-                    given = *budget, slots, self._is_reduced, *inputs, renamings
+                    given = *budgets[0], slots, self._is_reduced, *inputs, renamings, unused
                     state = library.c.begin_runs(start, claims, *given)
                     while state == _State.RUNNING:
                         state = library.c.continue_runs(TURN)
                         spend(library.unspent())
                         yield None
                     if state == _State.FULL and slots == self._most_slots:
-                        return
+                        return None
                     wanted = max(slots, _GROWTH * library.c.states_seen())
                     slots = min(self._most_slots, wanted)
                 if state == _State.VIOLATED:
                     yield search.certain(library.violation(library.c.violating_point()))
                 if state != _State.COMPLETE:
-                    return
+                    return [*sorts][state - _State.USED_UP] if state >= _State.USED_UP else None
                 states += library.c.states_seen()
+            budget = budgets.pop(0)
             if states > len(stored) or before:
                 self.bound = RunBound(*budget, sizes, amounts, pauses, states, without)
+        return None
 
     def _stored(self, library: Library, instance: Instance, start: Structure) -> tuple[int, int]:
         """Return the ids of an initial state with clocks of one rate, and of its renamings."""
@@ -158,6 +188,19 @@ class AllRuns:
                 sizes[sort], total = size, more
         orders = ([*map(values.cells, permutations(range(sizes.get(sort, 0))))] for sort in sorts)
         return library.stored(instance, 0, start), values.store(len(sorts), [*product(*orders)])
+
+
+def _spare_values(model: Model, scope: Scope) -> dict[Sort, int]:
+    """Return how many values above those in use one step can need, of each type that it uses up."""
+    found = Counter[Sort]()
+    for action in model.actions:
+        for sort in {*needed_sorts(model, action), *drawn_sorts(model)}:
+            if sort not in (model.positions, model.call_sort):
+                chosen = (v for choice in action.choices for v in choice.variables)
+                count = sum(variable.sort == sort for variable in {*action.fresh, *chosen})
+                owners = scope.size(model.owners[sort].result.name) if sort in model.owners else 1
+                found[sort] = max(found[sort], max(1, count) * owners)
+    return found
 
 
 def _left_out(library: Library, scope: Scope, start: Structure) -> Iterator[str]:

@@ -74,7 +74,7 @@ _FUNCTIONS: Final[dict[str, tuple[Any, ...]]] = {
     "first_after": (POINTER(_Point), c_int),
     "any_point": (POINTER(_Point), c_int),
     "take_again": (POINTER(_Point), POINTER(_Point), c_char_p, c_int, c_char_p, c_int),
-    "begin_runs": (c_int, c_int64, c_char_p, c_int, c_int, c_int64, c_int, *[c_int64] * 3),
+    "begin_runs": (c_int, c_int64, c_char_p, c_int, c_int, c_int64, c_int, *[c_int64] * 4),
     "continue_runs": (c_int, c_int64),
     "states_seen": (c_int64,),
     "violating_point": (POINTER(_Point),),

@@ -4,7 +4,7 @@
  * A point's `events` and `faults` say how much of the budget it has used. Each point on the stack
  * lies after those below it, and so do its tables. So all that lies after the top is given back.
  */
-enum { RUNNING, COMPLETE, VIOLATED, BEYOND, FULL };
+enum { RUNNING, COMPLETE, VIOLATED, BEYOND, FULL, USED_UP /* plus the number of a sort */ };
 enum { STACK = 1 << 18, LONGEST_RUN = 600, MOST_TRIES = 1 << 17 };
 
 typedef struct __attribute__((packed)) { uint64_t print; uint8_t events, faults; } Seen;
@@ -13,14 +13,15 @@ typedef struct __attribute__((packed)) { uint64_t print; uint8_t events, faults;
 typedef struct { Point *point; const uint64_t *sums; size_t tables; } Frame;
 
 /* `renamings`: each has a table of the new values for each sort, or 0. `digits`: the choices of the
- * inputs of a step, of which the first `drawn` have been used. */
+ * inputs of a step, of which the first `drawn` have been used. `spare`: for each sort, how many of
+ * its last values no run may use. */
 static struct {
     Block memory;
     Seen *seen;
     size_t slots, count;
     Frame stack[STACK];
-    int top, events, faults, is_reduced, state, tries;
-    const Table *amounts, *pauses, *renamings;
+    int top, events, faults, is_reduced, has_spare, state, tries;
+    const Table *amounts, *pauses, *renamings, *spare;
     struct { V value, count; } digits[MOST_ARGUMENTS];
     int drawn, known;
     Point *violating;
@@ -147,7 +148,7 @@ static V listed_input(const Start *start, const Column *column) {
     if (column->setting >= 0) return spec->settings.at[column->setting].usual;
     if (own->class == INTEGER) return runs.amounts->rows[digit(runs.amounts->count)];
     if (own->class != LIST && own->class != MAP)
-        return digit(own->class == BOOLEAN ? 2 : cx.sizes[column->sort]);
+        return digit(own->class == BOOLEAN ? 2 : cx.sizes[column->sort] - runs.spare->rows[column->sort]);
     if (!digit(2)) return 0;
     fill_row(start, own->columns.count, own->columns.at, row, listed_input);
     return with_element(0, column->sort, row);
@@ -157,9 +158,30 @@ static int is_budgeted(const Move *move) {
     return move->kind == REQUEST || move->kind == TIMER || move->kind == TICK || move->kind == UNARMED;
 }
 
+static void note_spare(const int *sorts, int width, const V *row) {
+    TIMES(c, width) {
+        V spare = runs.spare->rows[sorts[c]];
+        if (spare && row[c] != OTHER && row[c] >= cx.sizes[sorts[c]] - spare) runs.state = USED_UP + sorts[c];
+    }
+}
+
+/* Ends the enumeration if the last step has used a spare value. In a loop, that is no argument. */
+static void note_spare_values(Point *q) {
+    const Move *move = spec->moves.at + q->move;
+    note_spare(move->sorts.at, move->sorts.count, arguments(q));
+    TIMES(i, changes) {
+        const Table *new = table(q, changed[i]), *old = table(q->before, changed[i]);
+        TIMES(n, new->count) {
+            const V *row = new->rows + n * new->width;
+            if (!find(old, new->width, row)) note_spare(spec->symbols.at[changed[i]].sorts.at, new->width, row);
+        }
+    }
+}
+
 /* Pushes the point after a step, and otherwise gives its memory back. `is_fault`: a duplicate. */
 static void follow(const Frame *from, Point *q, int is_fault, char *top, size_t used) {
     if (cx.overflow) runs.state = BEYOND;
+    if (q && q->broken < 0 && runs.state == RUNNING && runs.has_spare) note_spare_values(q);
     if (q && runs.state == RUNNING) {
         const Move *move = spec->moves.at + q->move;
         q->events = from->point->events + is_budgeted(move);
@@ -267,14 +289,16 @@ static void expand(const Frame *from) {
 
 /* --- what Python calls --- */
 
-/* Begins with a table for so many states. The last three are ids of tables. Returns the state. */
+/* Begins with a table for so many states. The last four are ids of tables. Returns the state. */
 int begin_runs(V start, const char *claims, int events, int faults, V slots, int is_reduced,
-               V amounts, V pauses, V renamings) {
+               V amounts, V pauses, V renamings, V spare) {
     unmap(runs.memory);
     runs.memory = mapped(slots * sizeof(Seen)), runs.seen = runs.memory.at, runs.slots = slots;
     runs.count = runs.top = 0, runs.events = events, runs.faults = faults;
     runs.is_reduced = is_reduced, runs.state = runs.seen ? RUNNING : BEYOND;
     runs.amounts = VALUE(amounts), runs.pauses = VALUE(pauses), runs.renamings = VALUE(renamings);
+    runs.spare = VALUE(spare), runs.has_spare = 0;
+    TIMES(sort, runs.spare->count) runs.has_spare |= runs.spare->rows[sort];
     empty(&cx.tables);
     space.kept = space.first, asked = claims, is_transient = 1;
     if (runs.seen) push(first_point((const Start *)VALUE(start)->rows), NULL);

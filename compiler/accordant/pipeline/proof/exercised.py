@@ -1,25 +1,24 @@
 """What a model check has to have done before its claim passes.
 
-Small instances may hold only because the code never runs in them, or because a bug lies deeper. So
-each handler must have run in an instance that decides the claim, unless it cannot affect the claim
-or is proved unreachable. That no search has reached it is no excuse. A deep search of larger
-instances must also have ended. A user who has chosen the instance gets a warning instead.
+Small instances may hold only because some code never runs in them, or because a bug lies deeper. So
+each handler must have run, and each condition must have come out both ways, in an instance that
+decides the claim. The only exceptions cannot affect the claim, or are proved never to occur. That
+no search has reached them is no excuse. The sizes for what is missing come from an execution that
+has it, and so do not depend on how the spec spells its limits. A deep search of larger instances
+must also have ended.
 
-Branches get larger instances too, but only a warning if that is in vain. So their searches have
-little work, and only a share of the time, which other claims may need for their verdicts.
+A user who has chosen the sizes gets a warning instead, and a verdict on those sizes only.
 """
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from contextlib import suppress
 from functools import partial
 from math import inf
 from typing import Final
 
 from msgspec.structs import replace
 
-from accordant.deadline import OutOfTime, allowance, limited, optional_time, time_left
-from accordant.describe.handlers import branch_warning, handler_list
-from accordant.heuristics import heuristic
+from accordant.deadline import OutOfTime, limited, time_left
+from accordant.describe.handlers import branch_list, handler_list
 from accordant.model.sorts import ListSort
 from accordant.model.system import Model
 from accordant.modelcheck import LATE, MORE_TIME, RAISE_LIMITS
@@ -35,13 +34,13 @@ type _Verdict = Possible | Reachable | Unknown
 type Check = Callable[[Mapping[str, int], Sequence[int], float], _Verdict]
 """Decides the claim with some sizes and further integers, and with at most so much work."""
 
-_BRANCH_WORK: Final = 10.0
-"""The work for all instances that only branches need."""
+_AFTER_UNKNOWN: Final = 10.0
+"""Once the instance for a branch was too large, the others get so much work each."""
 
 _LEAST_BUDGETS: Final = {REQUESTS: 2, CRASHES: 1}
 """Every check with a budget has at least this one."""
 
-_NEVER_RAN: Final = "never ran in an instance that decides it"
+_NOWHERE: Final = "in an instance that decides it"
 
 
 def exercised(
@@ -64,39 +63,35 @@ def exercised(
     code = code or UnrunCode(model, None)
     irrelevant = handlers(model).keys() - {*code.handlers}
     reached = sizes.missing((*verdict.ran, *irrelevant))
-    unrun = [name for name in code.handlers if name not in verdict.ran]
-    dead = code.unreachable([name for name in unrun if name not in reached])
-    unrun = [name for name in unrun if name not in dead]
-    needs = {name: Need(scope) for name, scope in reached.items()}
-    needs |= _solved(code, [name for name in unrun if name not in reached], verdict)
-    larger = _LargerInstances(verdict, check, given, needs)
-    again = larger.check(unrun, inf)
-    if isinstance(again, Reachable):
-        return again
-    is_late = sizes.was_stopped or (bool(unrun) and time_left() <= 0)
-    # A handler may wait for a branch, like one for a message that is only sent there.
-    with optional_time(), heuristic("the check of larger instances"), suppress(OutOfTime):
-        if (found := limited(None, partial(_with_branches, code, larger, dead))) is not None:
-            return found
-    verdict = larger.verdict
-    unrun = [name for name in (*code.handlers, *code.branches) if name not in (*verdict.ran, *dead)]
-    missing = [name for name in unrun if name in code.handlers]
-    scopes = [needs[name].scope for name in missing if name in needs]
-    # The sizes were enough for these handlers, so some bound on executions is in their way.
-    is_bounded = isinstance(again, Possible) and all(map(larger.allows, scopes))
+    larger = _LargerInstances(verdict, check, given)
+    larger.add({name: Need(scope) for name, scope in reached.items()}, are_reached=True)
+    is_late = sizes.was_stopped
+    try:
+        limited(None, partial(_run_all, code, larger, sizes.seed))
+    except OutOfTime:
+        is_late = True
+    if larger.found is not None:
+        return larger.found
+    verdict, again = larger.verdict, larger.unknown
+    # The branches of a handler that has not run are not worth naming.
+    missing = larger.unrun(code.handlers) or larger.unrun(code.branches)
+    is_late = sizes.was_stopped or (bool(missing) and (is_late or time_left() <= 0))
+    scopes = [larger.needs[name].scope for name in missing if name in larger.needs]
+    # The sizes were enough for these parts, so some bound on executions is in their way.
+    is_bounded = again is None and all(map(larger.allows, scopes))
     options = _option(model, covering(scopes) if scopes else Scope(())) if missing else ()
-    is_late = is_late and (sizes.was_stopped or bool(missing))
     cautions = []
-    if reachable := [name for name in missing if name in reached]:
+    if reachable := [name for name in missing if name in larger.reached]:
         size = "longer executions than are checked" if is_bounded else f"`{' '.join(options)}`"
-        cautions.append(f"{handler_list(model, reachable)} {_NEVER_RAN}; that needs {size}")
-    undecided = [name for name in missing if name not in reached]
+        cautions.append(f"{_never(model, code, reachable)}; that needs {size}")
+    undecided = [name for name in missing if name not in larger.reached]
     if undecided and not is_late:
-        advice = "if it cannot run, end it with `unreachable`"
-        if not is_bounded and not needs.keys().isdisjoint(undecided):
+        lack, advice = "unreachable", "if it cannot run, end it with `unreachable`"
+        if undecided[0] in code.branches:
+            lack, advice = "constant", "if it is, state that as an invariant or with `assert`"
+        if not is_bounded and not larger.needs.keys().isdisjoint(undecided):
             advice = f"it may need `{' '.join(options)}`"
-        names = handler_list(model, undecided)
-        cautions.append(f"{names} {_NEVER_RAN}, and is not proved unreachable; {advice}")
+        cautions.append(f"{_never(model, code, undecided)}, and is not proved {lack}; {advice}")
     unprobed = [f"it was not searched from deep states: {verdict.unprobed}"] * bool(
         verdict.unprobed
     )
@@ -104,19 +99,16 @@ def exercised(
         cautions += unprobed
         unprobed = []
     if is_late:
-        cautions.append(f"{LATE} in the search for the handlers that have not run")
-    skipped = [code.branches[name] for name in unrun if name in code.branches]
-    every = code.branches.values()
-    warnings = [branch_warning(skipped, every, verdict.may_miss_branches)] if skipped else []
-    verdict = replace(verdict, cautions=(*cautions, *unprobed, *warnings))
+        cautions.append(f"{LATE} in the search for the handlers and branches that have not run")
+    verdict = replace(verdict, cautions=(*cautions, *unprobed), is_sized=bool(given))
     if given or not cautions:
         return verdict
     reason = "; ".join(cautions)
-    if isinstance(again, Unknown):
+    if again is not None and missing:
         reason = f"{reason}; there it is unknown: {again.reason}"
         # If neither time nor states were lacking, a still larger instance will hardly be finished.
         is_limited = again.out_of_time or again.cause is Cause.STATES
-        cause = again.cause if again.is_at_limit or not missing else Cause.HANDLER_NOT_RUN
+        cause = again.cause if again.is_at_limit else Cause.HANDLER_NOT_RUN
         smaller = () if is_limited else verdict.largest
         return Unknown(
             reason, again.options or options, again.out_of_time, verdict, smaller, cause=cause
@@ -140,65 +132,93 @@ def exercised(
     )
 
 
-def _solved(code: UnrunCode, names: Sequence[str], verdict: Possible) -> dict[str, Need]:
-    return {name: _within_budgets(need, verdict) for name, need in code.needs(names).items()}
+def _never(model: Model, code: UnrunCode, names: Sequence[str]) -> str:
+    """Say that some handlers, or some branches, have not run."""
+    if names[0] not in code.branches:
+        return f"{handler_list(model, names)} never ran {_NOWHERE}"
+    return f"{branch_list((code.branches[n] for n in names), code.branches.values())} {_NOWHERE}"
 
 
-def _with_branches(code: UnrunCode, larger: _LargerInstances, dead: set[str]) -> Reachable | None:
-    """Check the instances for the branches that have not run; add the impossible ones to `dead`."""
-    unrun = [name for name in (*code.handlers, *code.branches) if name not in larger.verdict.ran]
-    if code.branches.keys().isdisjoint(unrun):
-        return None
-    dead |= code.unreachable(unrun)
-    possible = [name for name in unrun if name in code.branches and name not in dead]
-    larger.add(_solved(code, possible, larger.verdict))
-    return larger.check_each(possible, _BRANCH_WORK)
+def _run_all(code: UnrunCode, larger: _LargerInstances, seed: int) -> None:
+    """Check the instances that the missing parts need, or prove that they cannot run."""
+
+    def unknown(names: Iterable[str]) -> list[str]:
+        return [name for name in larger.unrun(names) if name not in larger.reached]
+
+    larger.dead |= code.unreachable(unknown(code.handlers))
+    larger.add(code.solved(unknown(code.handlers)))
+    larger.check(larger.unrun(code.handlers))
+    if larger.found is not None or not larger.unrun(code.branches):
+        return
+    # A handler may wait for a branch, like one for a message that is only sent there.
+    parts = (*code.handlers, *code.branches)
+    larger.dead |= code.unreachable(unknown(parts))
+    if reached := code.reached(unknown(code.branches), seed):
+        larger.add(reached, are_reached=True)
+        larger.check_each(reached)
+        # The failures of those may have left the prover no work for the others.
+        larger.dead |= set() if larger.found else code.unreachable(unknown(parts))
+    if larger.found is None:
+        # The solver has smaller integers than the search, and finds the exact ones.
+        larger.add(solved := code.solved(larger.unrun(code.branches)))
+        larger.check_each(solved)
 
 
 class _LargerInstances:
-    """Checks a claim where some code can run. `verdict` has all instances in which it has held."""
+    """Checks a claim where some parts can run.
 
-    def __init__(
-        self, verdict: Possible, check: Check, given: Mapping[str, int], needs: Mapping[str, Need]
-    ) -> None:
+    `verdict` has all instances in which it has held. `found`: a counterexample. `unknown`: the
+    first verdict of that kind. The parts that are `reached` are known to run, and the `dead` never
+    to.
+    """
+
+    def __init__(self, verdict: Possible, check: Check, given: Mapping[str, int]) -> None:
         self.verdict = verdict
+        self.found: Reachable | None = None
+        self.unknown: Unknown | None = None
+        self.needs: dict[str, Need] = {}
+        self.reached: set[str] = set()
+        self.dead: set[str] = set()
         self._check = check
         self._given = given
-        self._needs: dict[str, Need] = {}
         self._tried: list[tuple[dict[str, int], list[int]]] = [({**given}, [])]
-        self.add(needs)
 
-    def add(self, needs: Mapping[str, Need]) -> None:
+    def unrun(self, names: Iterable[str]) -> list[str]:
+        """Return those of some parts that still keep the claim from passing."""
+        return [name for name in names if name not in self.verdict.ran and name not in self.dead]
+
+    def add(self, needs: Mapping[str, Need], *, are_reached: bool = False) -> None:
         """Note the instances of further parts."""
-        self._needs |= {name: need for name, need in needs.items() if self.allows(need.scope)}
+        self.needs |= {name: _within_budgets(need, self.verdict) for name, need in needs.items()}
+        self.reached.update(needs if are_reached else ())
 
     def allows(self, scope: Scope) -> bool:
         """Whether the sizes that the user has given are at least those of an instance."""
         return scope.is_within(Scope(tuple(self._given.items())))
 
-    def check(self, names: Iterable[str], work: float) -> _Verdict:
-        """Return the verdict with all that some parts need."""
-        needs = [self._needs[name] for name in names if name in self._needs]
+    def check(self, names: Iterable[str], work: float = inf) -> None:
+        """Check the instance with all that some parts need."""
+        known = (self.needs[name] for name in names if name in self.needs)
+        needs = [need for need in known if self.allows(need.scope)]
         scope = covering(need.scope for need in needs) if needs else Scope(())
         sizes = {**dict((*scope.sizes, *scope.parameters)), **self._given}
         integers = sorted({value for need in needs for value in need.integers})
         if (sizes, integers) in self._tried:
-            return self.verdict
+            return
         self._tried.append((sizes, integers))
-        found = self._check(sizes, integers, work)
-        if isinstance(found, Possible):
-            self.verdict = _joined(self.verdict, found)
-        return found
+        match self._check(sizes, integers, work):
+            case Possible() as held:
+                self.verdict = _joined(self.verdict, held)
+            case Reachable() as found:
+                self.found = found
+            case Unknown() as unknown:
+                self.unknown = self.unknown or unknown
 
-    def check_each(self, names: Iterable[str], work: float) -> Reachable | None:
-        """Return a counterexample in the instance for one of some parts. They share the work."""
-        end = allowance(work)
-        known = (name for name in names if name in self._needs)
-        for name in sorted(known, key=lambda name: self._needs[name].scope.total):
-            is_due = name not in self.verdict.ran and end.work_left > 0
-            if is_due and isinstance(found := self.check([name], end.work_left), Reachable):
-                return found
-        return None
+    def check_each(self, names: Iterable[str]) -> None:
+        """Check an instance for each of some parts, the smallest first."""
+        for name in sorted(names, key=lambda name: self.needs[name].scope.total):
+            if self.found is None and self.unrun([name]):
+                self.check([name], inf if self.unknown is None else _AFTER_UNKNOWN)
 
 
 def unexercised(verdict: _Verdict) -> _Verdict:
@@ -243,5 +263,4 @@ def _joined(first: Possible, second: Possible) -> Possible:
         budget=budget,
         bounded=tuple(dict.fromkeys((*first.bounded, *second.bounded))),
         ran=tuple(sorted({*first.ran, *second.ran})),
-        may_miss_branches=first.may_miss_branches or second.may_miss_branches,
     )

@@ -9,13 +9,16 @@ from msgspec.structs import replace
 from accordant.cache import Cache
 from accordant.deadline import allowance
 from accordant.heuristics import heuristic
-from accordant.model.system import Action, Axiom, Eventuality, Model, Possibility
-from accordant.model.term import FALSE
+from accordant.model.system import Action, Axiom, Model
+from accordant.model.term import FALSE, conjunction, implication
 from accordant.modelcheck.armed import with_armed_timers
 from accordant.modelcheck.code_parts import asserting, branches, sensors
 from accordant.modelcheck.handlers import handler_name, handlers
-from accordant.modelcheck.influence import influence_on
-from accordant.modelcheck.instances.solved_sizes import Need, solved_need
+from accordant.modelcheck.influence import Subject, influence_on
+from accordant.modelcheck.instances.handler_sizes import small_violations
+from accordant.modelcheck.instances.scope import Scope
+from accordant.modelcheck.instances.solved_sizes import Need, need_of, solved_need
+from accordant.modelcheck.untimed import untimed
 from accordant.prove.unreachable import unreachable
 
 _PROOF_WORK: Final = 5.0
@@ -35,7 +38,7 @@ class UnrunCode:
     def __init__(
         self,
         model: Model,
-        claim: Eventuality | Possibility | None,
+        claim: Subject,
         proved: Set[str] = frozenset(),
         facts: Sequence[Axiom] = (),
         cache: Cache | None = None,
@@ -54,9 +57,24 @@ class UnrunCode:
         """Return those of some handlers and branches that are proved never to run."""
         if not names:
             return set()
-        return unreachable(self._without, names, self._facts, self._cache, _PROOF_WORK)
+        open_ = [one for one in self._model.properties if one.name not in self._proved]
+        return unreachable(self._without, names, open_, self._facts, self._cache, _PROOF_WORK)
 
-    def needs(self, names: Sequence[str]) -> dict[str, Need]:
+    def reached(self, names: Collection[str], seed: int) -> dict[str, Need]:
+        """Return the sizes and values with which the search for a bug takes some branches."""
+        model = untimed(self._model.without_instances, ()) if self._model.clocks else None
+        model = model or self._armed
+        own = [*sensors(model, model.actions, names, self.branches)]
+        steps = (replace(one, assertions=()) for one in model.actions)
+        model = replace(model, actions=(*steps, *map(asserting, own)), properties=())
+        found = {}
+        with heuristic("the search for branches that can run"):
+            for scope, one in small_violations(model, sorted({s.handler for s in own}), seed):
+                need = need_of(model, (), one.trace.states, one.trace.steps, {})
+                found[one.name] = need._replace(scope=Scope(need.scope.sizes, scope.parameters))
+        return found
+
+    def solved(self, names: Sequence[str]) -> dict[str, Need]:
         """Return the sizes and values that the solver finds for some handlers and branches."""
         end = allowance(_ALL_WORK)
         found = {}
@@ -85,8 +103,17 @@ class UnrunCode:
         model = self._armed
         gone = {action.name for name, action in handlers(model).items() if name in names}
         steps = (replace(one, assertions=()) for one in model.actions if one.name not in gone)
+        own = sensors(model, [*map(self._with_proved, model.actions)], names, self.branches)
         return replace(
             model,
-            actions=(*steps, *map(asserting, self._sensors(names))),
+            actions=(*steps, *map(asserting, own)),
             properties=tuple(one for one in model.properties if one.name in self._proved),
         )
+
+    def _with_proved(self, action: Action) -> Action:
+        """Add an action's proved assertions to its guard. In a reachable state that is the same."""
+        proved = [one.formula for one in action.assertions if one.name in self._proved]
+        if action.raises or not proved:
+            return action
+        known = implication(action.guard, conjunction(proved))
+        return replace(action, guard=conjunction((action.guard, known)))

@@ -5,7 +5,7 @@ from typing import Final
 
 from accordant.document.runs import Exploration, Instance
 from accordant.report.text.assumptions import section
-from accordant.report.text.instances import a_few, deep_text, execution_lines, runs_text
+from accordant.report.text.instances import SIZED, a_few, deep_text, execution_lines, runs_text
 from accordant.report.text.plurals import plural
 
 VACUOUS: Final = "no instance of these sizes has an initial state that meets the assumptions"
@@ -110,4 +110,6 @@ def conclusion(document: Exploration) -> str:
         text = f"nothing violated so far, but no instance{useful} was fully explored"
     ending = ENDINGS[document.ending] + "; continue with --resume" * document.resumable
     text += f"; not a proof for all sizes{ending and f' ({ending})'}"
-    return text if document.status == "holds" else f"unknown: {text}"
+    if document.status != "holds":
+        return f"unknown: {text}"
+    return f"{text}; {SIZED}" if document.sized else text

@@ -27,6 +27,8 @@ MONOTONE: Final = "every superset of a quorum is a quorum"
 STOP: Final = "full stop of all nodes"
 """The one step of an upgrade that belongs to no node."""
 
+SIZED: Final = "that holds for the given sizes only"
+
 _PASSING: Final = ("proved", "as expected", "kept")
 
 
@@ -164,6 +166,8 @@ def limits(document: Verification, status: str) -> str:
     if open_ := sum(one.status == "unknown" and one.cause != "not_checked" for one in liveness):
         text += f"; {plural(open_, 'liveness check')} undecided"
     text += not_checked(document.on_demand)
+    if status in _PASSING and any(one.sized for one in (*liveness, *checked)):
+        text += f"; {SIZED}"
     cautions = sum(len(one.cautions) for one in (*liveness, *document.linearizabilities))
     if cautions and status in _PASSING:
         text += f"; {plural(cautions, 'warning')} on these instances"
