@@ -126,16 +126,16 @@ def test_a_handler_that_nothing_reaches_leaves_the_claim_unknown():
 
 
 @pytest.mark.slow
-def test_a_branch_that_nothing_reaches_is_named():
+def test_a_branch_that_nothing_reaches_leaves_the_claim_unknown():
     code, verdict = claim_of(edited(FORUM, AS_BRANCH, *HUGE))
-    assert code == 0
-    (warning,) = verdict["cautions"]
-    assert "`len(users) > 500` (line 17) was never true" in warning
+    assert code == 3
+    assert "`len(users) > 500` (line 17) was never true" in verdict["reason"]
+    assert "is not proved constant" in verdict["reason"]
 
 
 @pytest.mark.slow
 def test_explicit_sizes_pass_and_name_the_size_that_is_needed():
-    for count, words in (5, "that needs"), (15, "it may need"):  # the search reaches only the first
+    for count, words in (5, "that needs"), (45, "it may need"):  # only the first is reached
         code, verdict = claim_of(edited(FORUM, (">= 5", f">= {count}")), "--size", "User=2")
         assert code == 0
         assert f"{words} `--size User={count}`" in verdict["cautions"][0]
@@ -154,6 +154,11 @@ HARMLESS = {
         (HIDE, ":\n        if published and not submitted: disarm publish"),
         ("publish: published", "publish when submitted: published"),
         ("eventually", "invariant first: Forum.published implies Forum.submitted\neventually"),
+    ),
+    "by an assertion": (
+        (HIDE, ":\n        if published and not submitted:\n            disarm publish"),
+        ("disarm publish", "disarm publish\n            unreachable"),
+        ("publish: published", "publish when submitted: published"),
     ),
     "runs and does no harm": (("5: disarm publish", "5: arm publish if idle"),),
 }

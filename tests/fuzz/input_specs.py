@@ -2,6 +2,8 @@
 
 Each has the request `Go` and the claim `e`. It comes with the goals that are `due` in a state of
 its generated code, and with sequences of `inputs`: functions of the module and a number.
+
+In those of `limited_spec_of`, the work may stop at a limit that the usual instances do not reach.
 """
 
 from collections.abc import Callable, Sequence
@@ -15,6 +17,8 @@ class Spec:
     due: Callable
     inputs: Sequence[Callable]
     has_field: bool
+    bursts: Sequence[int] = ()
+    parameters: Sequence[dict] = ({},)
 
 
 def _indented(lines):
@@ -107,6 +111,40 @@ def spec_of(seed: int) -> Spec:
     inputs = [_as_value(kind, order) for order in orders]
     text = _text(random, declarations, role, claim)
     return Spec(text, due, inputs, has_field=source == "request")
+
+
+def limited_spec_of(seed: int) -> Spec:
+    """Return a worker that takes all jobs, unless a capacity, quorum or counter is exceeded."""
+    random = Random(seed)
+    kind = ("capacity", "quorum", "counter", "parameter", "quorum with parameter")[seed % 5]
+    limit, excess = random.randint(3, 5), random.choice((0, 1))
+    declarations = ["opaque Job", "request Go(job: Job)"]
+    role = ["open: set Job", "timer work after 100 to 100"]
+    admit, work, parameters = ["open += job", "arm work if idle"], ["open := {}"], [{}]
+    count, most = "size(open)", str(limit)
+    if "parameter" in kind:
+        declarations.append(f"parameter k: k <= {limit}")
+        most, parameters = "k", [{"k": k} for k in range(limit + 1)]
+    if kind == "counter":
+        declarations.append("counter Seq")
+        role.append("taken: Seq")
+        count, admit, work = "taken", [*admit, "taken += 1"], [*work, "taken := zero"]
+    has_room = f"{count} {'<=' if excess else '<'} {most}"
+    fits = random.choice((f"{count} <= {most}", f"not ({count} > {most})"))
+    if "quorum" in kind:
+        declarations.append(f"quorum Full of Job: size {'>' if excess else '>='} {most}")
+        declarations.append(f"quorum Over of Job: size > {most}")
+        has_room, fits = "not (open includes Full)", "not (open includes Over)"
+    if kind == "parameter" and excess:  # only one of its values has the bug
+        fits = f"({fits} or k != {random.randint(0, limit)})"
+    role += _handler("on request Go(job)", ["job not in open", has_room], admit)
+    if random.random() < 0.5:
+        role += _handler("on timeout work", [fits], work)
+    else:
+        role += _handler("on timeout work", [], _handler(f"if {fits}", [], work))
+    text = _text(random, declarations, role, "forall j: Job: j in N.open leads to j not in N.open")
+    inputs = [_as_value("opaque", _ORDERS[0])]
+    return Spec(text, lambda code: set(code.open), inputs, True, [limit + 2], parameters)
 
 
 def _ending(order):

@@ -1,12 +1,13 @@
 """Compare model-checked liveness with the simulator, on specs whose inputs never run out:
 
-    python -m tests.fuzz.inputs FIRST COUNT
+    python -m tests.fuzz.inputs FIRST COUNT [--limits]
 
 Each spec takes ever new values (see `input_specs`). Its generated code runs in
 the simulator's stable phase, with clients that keep sending such inputs. A claim that the model
 checker passes although a run is stuck is a finding. So is a claim `when stable` that it refutes
 although no run is stuck, unless the spec has a `pick`, of which code makes only one. An exception
-is a finding too. The exit code is 1 if there is one.
+is a finding too. With `--limits`, the specs have capacities, quorums of values, counters and
+parameters, and the verdict is that of `verify`. The exit code is 1 if there is one.
 """
 
 import traceback
@@ -14,14 +15,18 @@ from collections import Counter
 from dataclasses import dataclass
 from functools import partial
 from itertools import count, product
+from math import inf
+from pathlib import Path
+from tempfile import TemporaryDirectory
 from unittest.mock import patch
 
+import accordant
 from accordant.emit import emit
 from accordant.modelcheck.confirm import confirmed
 from accordant.modelcheck.instances.scope import REQUESTS
 from accordant.modelcheck.liveness.eventually import decide
 from accordant.native import build, graph
-from accordant.verdict import Possible, Reachable
+from accordant.verdict import Possible
 from accordant_runtime.schedule import Schedule, Stabilization
 from accordant_runtime.simulation.stable import Fairness, StablePhase, TrackingPlayer
 from accordant_runtime.step import Request, Tick, Timeout
@@ -29,7 +34,7 @@ from accordant_runtime.step import Request, Tick, Timeout
 from tests.emit.building import loaded_text
 from tests.fuzz.cases import compiled
 from tests.fuzz.command import as_command, reported, seed_parser
-from tests.fuzz.input_specs import Spec, spec_of
+from tests.fuzz.input_specs import Spec, limited_spec_of, spec_of
 from tests.fuzz.opinions import Outcome
 
 _STATES = 20_000
@@ -51,6 +56,7 @@ class Client:
     burst: int
     rate: int
     most: float
+    parameters: dict
 
 
 class _Phase(StablePhase):
@@ -63,7 +69,7 @@ class _Phase(StablePhase):
 def is_stuck(spec: Spec, module, client: Client, seed: int) -> bool:
     """Whether a goal stays due in a run with one client."""
     stable = Stabilization("e", seed, steps=0, loss=0)
-    schedule = Schedule("P", "", module.Cluster(("n",)), {}, stable=stable)
+    schedule = Schedule("P", "", module.Cluster(("n",), **client.parameters), {}, stable=stable)
     player = TrackingPlayer(module, schedule)
     phase = _Phase(module, schedule, player, Fairness(), lambda _: True)
     phase.value = client.values(module, 0)
@@ -105,40 +111,56 @@ def is_stuck(spec: Spec, module, client: Client, seed: int) -> bool:
     return any(phase.now - since >= _PATIENCE for since in due_since.values())
 
 
-def examine(seed: int) -> Outcome:
+def model_checked(spec: Spec, model) -> tuple[str, float]:
+    """Return the claim's status in the usual instances, and the most requests that it covers."""
+    with patch.object(graph, "load", partial(build.load, unoptimized=True)):
+        result = decide(model, model.eventualities[0], 600, states=_STATES)
+    verdict = confirmed(model, result.verdict)
+    bounded = isinstance(verdict, Possible) and REQUESTS in verdict.bounded
+    return result.status, 2 if bounded else inf
+
+
+def verified(spec: Spec, model) -> tuple[str, float]:
+    """Return the status that `verify` gives it. No budget excuses a pass below a limit."""
+    with TemporaryDirectory() as folder:
+        (path := Path(folder, "p.accord")).write_text(spec.text, "utf-8")
+        (claim,) = accordant.verify(path, cache=False, jobs=1, timeout=1800).data["eventualities"]
+    return claim["status"], inf
+
+
+def examine(seed: int, limits: bool = False) -> Outcome:
     """Model check one spec, and run it."""
-    spec = spec_of(seed)
+    spec, check = (limited_spec_of(seed), verified) if limits else (spec_of(seed), model_checked)
     outcome = Outcome(seed, text=spec.text)
     try:
         built = compiled(spec.text)
-        model = built.model
-        with patch.object(graph, "load", partial(build.load, unoptimized=True)):
-            result = decide(model, model.eventualities[0], 600, states=_STATES)
-        verdict = confirmed(model, result.verdict)
+        status, most = check(spec, built.model)
         module = loaded_text(emit(built.protocol, spec_path="p.accord", proved=False), "inputs")
-        bounded = isinstance(verdict, Possible) and REQUESTS in verdict.bounded
-        most = 2 if bounded else float("inf")
-        runs = (Client(values, *pace, most) for pace, values in product(_PACES, spec.inputs))
+        paces = (*_PACES, *((burst, 0) for burst in spec.bursts))
+        choices = product(paces, spec.inputs, spec.parameters)
+        runs = (Client(values, *pace, most, parameters) for pace, values, parameters in choices)
         stuck = next((one for one in runs if is_stuck(spec, module, one, seed)), None)
     except Exception:
         outcome.kind = "exception"
         outcome.findings.append(traceback.format_exc())
         return outcome
-    outcome.kind = f"{result.status}, {'stuck' if stuck else 'not stuck'}"
-    if stuck and isinstance(verdict, Possible):
+    outcome.kind = f"{status}, {'stuck' if stuck else 'not stuck'}"
+    if stuck and status == "holds":
         outcome.findings.append(f"it holds, but a run is stuck with {stuck}")
-    is_exact = model.eventualities[0].stable and "pick" not in spec.text
-    if not stuck and isinstance(verdict, Reachable) and is_exact:
+    is_exact = limits or (built.model.eventualities[0].stable and "pick" not in spec.text)
+    if not stuck and status == "refuted" and is_exact:
         outcome.findings.append("it is refuted, but no run is stuck")
     return outcome
 
 
 def main(arguments: list[str]) -> int:
     """Return the exit code."""
-    given = seed_parser(__doc__).parse_args(arguments)
+    parser = seed_parser(__doc__)
+    parser.add_argument("--limits", action="store_true", help="use the specs with limits")
+    given = parser.parse_args(arguments)
     counts = Counter[str]()
     for seed in range(given.first, given.first + given.count):
-        outcome = examine(seed)
+        outcome = examine(seed, given.limits)
         counts.update({outcome.kind: 1, "findings": len(outcome.findings)})
         if outcome.findings:
             print(f"seed {seed}", outcome.text, *outcome.findings, sep="\n", flush=True)

@@ -279,3 +279,16 @@ def test_an_unproved_claim_gets_its_line_and_does_not_pass():
     told = run("explore", ROOT / "benchmarks/unproved/eventyay_fix.accord", "--timeout", "90")
     assert told.code == 3
     assert "no violation in any run with up to" in told.out
+
+
+@pytest.mark.regression
+@pytest.mark.parametrize("step", [1, 4])
+def test_a_run_that_uses_up_a_counter_does_not_count(step, monkeypatch):
+    model = model_of(
+        "protocol P\ncounter Seq\nrequest Go\nrole N single never crashes:\n    last: Seq\n"
+        f"    on request Go: last += {step}\nsafety fits: N.last <= 11\n"
+    )
+    for runs, found in enumerated(model, monkeypatch, largest=12):
+        assert (runs.bound.requests, len(found.trace.steps)) == (11 // step, 11 // step + 1)
+    for runs, found in enumerated(model, monkeypatch, largest=12, sizes={"Seq": 7}):
+        assert (runs.bound.requests, found) == (6 // step, None)

@@ -6,6 +6,7 @@ import accordant
 import pytest
 from accordant.modelcheck.code_parts import branches
 from accordant.modelcheck.influence import influence_on
+from accordant.modelcheck.instances.enumeration import small_instances
 from accordant.modelcheck.instances.thresholds import beyond_thresholds
 from accordant.pipeline.proof import exercised
 
@@ -116,7 +117,7 @@ def test_a_threshold_outside_an_if_is_reached(tmp_path, text):
 @pytest.mark.slow(but=["possible"])
 @pytest.mark.parametrize("claim", [None, EMPTY], ids=["eventually", "possible"])
 def test_the_deep_search_goes_beyond_a_threshold_on_a_size(tmp_path, monkeypatch, claim):
-    monkeypatch.setattr(exercised, "_with_branches", lambda *_: None)
+    monkeypatch.setattr(exercised, "_run_all", lambda *_: None)
     text = without_amounts(batch("open if size(open) <= 6 else {}", claim))
     found = claim_of(verified(tmp_path, text))
     assert found["status"] == "refuted"
@@ -170,15 +171,102 @@ def test_a_bug_beyond_an_indirect_threshold_is_found(tmp_path, name):
     assert claim_of(verified(tmp_path, text))["status"] == "refuted"
 
 
-def test_an_outcome_that_never_occurs_is_a_warning_that_costs_no_verdict(tmp_path, monkeypatch):
+@pytest.mark.regression
+def test_an_outcome_that_needs_too_large_an_instance_leaves_the_claim_unknown(tmp_path):
+    text = without_amounts(batch("open if size(open) <= 14 else open", EMPTY))
+    claim = claim_of(verified(tmp_path, text, liveness_states=2_000))
+    assert claim["status"] == "unknown"
+    assert "`size(open) <= 14` (line 12) was never false" in claim["reason"]
+    assert "`--size Job=15`" in claim["reason"]
+    sized = verified(tmp_path, text, size={"Job": 2})
+    assert sized.exit_code == 0
+    assert "that holds for the given sizes only" in sized.text.splitlines()[-1]
+
+
+@pytest.mark.regression
+def test_no_claim_passes_if_the_time_ends_before_an_outcome_is_seen(tmp_path, monkeypatch):
     def late(*_):
         raise accordant.OutOfTime
 
-    monkeypatch.setattr(exercised, "_with_branches", late)
+    monkeypatch.setattr(exercised, "_run_all", late)
     result = verified(tmp_path, without_amounts(batch("open if size(open) <= 40 else {}")))
-    (warning,) = claim_of(result)["cautions"]
-    assert "`size(open) <= 40` (line 12) was never false" in warning
-    assert result.exit_code == 0
+    assert (result.exit_code, claim_of(result)["cause"]) == (3, "out_of_time")
+
+
+@pytest.mark.regression
+@pytest.mark.parametrize(
+    ("name", "status"),
+    [
+        ("liveness_capacity", "refuted"),
+        ("empty_quorum", "refuted"),
+        ("possible_quorum", "holds"),
+        ("possible_cutoff", "unknown"),
+    ],
+)
+def test_the_end_of_an_instance_decides_nothing(name, status):
+    result = accordant.verify(BOUNDED / f"{name}.accord", cache=False, jobs=1)
+    assert claim_of(result)["status"] == status
+
+
+SEATS = (BOUNDED / "explore_capacity.accord").read_text("utf-8")
+
+
+def explored(tmp_path, text, **options):
+    spec = tmp_path / "spec.accord"
+    spec.write_text(text, "utf-8")
+    return accordant.explore(spec, time=300, **options)
+
+
+@pytest.mark.regression
+@pytest.mark.parametrize("name", ["explore_capacity", "counter_runs"])
+def test_explore_passes_nothing_that_the_search_refutes(tmp_path, name):
+    assert explored(tmp_path, (BOUNDED / f"{name}.accord").read_text("utf-8")).status == "refuted"
+
+
+@pytest.mark.regression
+def test_explore_checks_the_sizes_at_which_a_limit_is_reached(tmp_path):
+    result = explored(tmp_path, SEATS.replace("when size(seated) <= 4", "when size(seated) < 4"))
+    assert result.status == "holds"
+    assert {"Desk": 1, "Guest": 4} in [one["sizes"] for one in result.data["instances"]]
+
+
+@pytest.mark.regression(only=["guard"])
+@pytest.mark.slow(but=["guard"])
+@pytest.mark.parametrize(
+    "text",
+    [
+        pytest.param(SEATS.replace("<= 4", "<= 70"), id="guard"),
+        pytest.param(SEATS.replace(" when size(seated) <= 4", "").replace("4", "70"), id="claim"),
+        pytest.param(
+            SEATS.replace(" when size(seated) <= 4", "").replace("<= 4", "> 70 implies false"),
+            id="premise",
+        ),
+    ],
+)
+def test_explore_does_not_pass_a_limit_that_no_instance_reaches(tmp_path, text):
+    result = explored(tmp_path, text)
+    assert result.status == "unknown"
+    assert "70` (line" in result.data["reason"]
+    sized = explored(tmp_path, text, size={"Guest": 3})
+    assert sized.exit_code == 0
+    assert "that holds for the given sizes only" in sized.text.splitlines()[-1]
+
+
+@pytest.mark.regression
+@pytest.mark.parametrize(
+    "counting",
+    [
+        "quorum Enough of Voter: size >= k\nrole Node:\n    up: bool",
+        "quorum Enough of Node: size >= k\nrole Node:\n    up: bool",
+        "role Node:\n    left: int = k",
+    ],
+    ids=["values", "nodes", "integer"],
+)
+def test_every_value_of_a_small_parameter_is_tried(counting):
+    model = model_of(f"protocol P\nopaque Voter\nparameter k: k <= 5\n{counting}\n")
+    tried = {dict(scope.parameters)["k"] for needed, scope in small_instances(model) if needed}
+    assert tried >= {0, 1, 2, 4, 5}
+    assert {dict(scope.parameters)["k"] for _, scope in small_instances(model)} == {*range(6)}
 
 
 def test_a_pass_says_that_it_is_no_proof(tmp_path):
@@ -194,8 +282,7 @@ def test_a_pass_says_that_it_is_no_proof(tmp_path):
 
 
 @pytest.mark.regression
-def test_an_undecided_assertion_leaves_a_selected_claim_unknown(tmp_path, monkeypatch):
-    monkeypatch.setattr(exercised, "_with_branches", lambda *_: None)
+def test_an_undecided_assertion_leaves_a_selected_claim_unknown(tmp_path):
     text = without_amounts(batch("open")).replace(
         "        open -=", "        assert size(open) <= 200\n        open -="
     )
@@ -206,8 +293,7 @@ def test_an_undecided_assertion_leaves_a_selected_claim_unknown(tmp_path, monkey
 
 
 @pytest.mark.regression
-def test_an_assertion_in_another_handler_of_the_node_counts_too(tmp_path, monkeypatch):
-    monkeypatch.setattr(exercised, "_with_branches", lambda *_: None)
+def test_an_assertion_in_another_handler_of_the_node_counts_too(tmp_path):
     text = without_amounts(batch("open")).replace("role Worker", "request Count\nrole Worker")
     text = text.replace("eventually", "    on request Count: assert size(open) <= 200\neventually")
     assert claim_of(verified(tmp_path, text, only=["settled"]))["cause"] == "may_raise"

@@ -1,6 +1,6 @@
 """Handlers and branches that a check has not run, in words."""
 
-from collections.abc import Collection, Iterable
+from collections.abc import Collection, Sequence
 from typing import Final
 
 from accordant.describe.counterexamples.calls import title
@@ -37,11 +37,13 @@ def handler_list(model: Model, names: Collection[str]) -> str:
     return a_few(handler_titles(model, names))
 
 
-def branch_list(unrun: Iterable[Branch], every: Collection[Branch]) -> str:
+def branch_list(unrun: Sequence[Branch], every: Collection[Branch]) -> str:
     """Say which branches were not seen to run. One that was never reached has both outcomes."""
     words: dict[str, str] = {}
     for branch in unrun:
         span = branch.span
+        if any(other.span != span and _is_inside(span, other.span) for other in unrun):
+            continue
         callers = {other.caller for other in every if other.span == span}
         where = f", in {branch.caller}" if branch.caller and len(callers) > 1 else ""
         part = f"comparison {branch.part} of " if branch.part else ""
@@ -49,6 +51,12 @@ def branch_list(unrun: Iterable[Branch], every: Collection[Branch]) -> str:
         never = _NEVER_IN_LOOPS if _is_of_loop(span) else _NEVER
         words[subject] = "was never reached" if subject in words else never[branch.outcome]
     return ", ".join(f"{subject} {never}" for subject, never in words.items())
+
+
+def _is_inside(part: Span, whole: Span) -> bool:
+    begins = (whole.line, whole.column) <= (part.line, part.column)
+    ends = (part.end_line, part.end_column) <= (whole.end_line, whole.end_column)
+    return part.source == whole.source and begins and ends
 
 
 def _is_of_loop(span: Span) -> bool:

@@ -123,6 +123,16 @@ def branches(model: Model, influence: Influence, claim: Subject = None) -> dict[
     return {f"branch {n}": branch for n, branch in enumerate((*written, *others))}
 
 
+def testing(claim: Eventuality | Possibility) -> Branch:
+    """Return the case in which a claim can fail: its goal is due, and does not hold."""
+    assert claim.span is not None
+    if isinstance(claim, Possibility):
+        test = _Test(None, negation(claim.formula), ())
+    else:
+        test = _Test(None, conjunction((claim.before, negation(claim.after))), claim.variables)
+    return Branch(claim.span, Outcome.TRUE, "", tests=(test,))
+
+
 def _compared_in(
     model: Model, action: Action, mattering: Set[Symbol], with_assertions: bool
 ) -> Iterator[tuple[Branch, _Test]]:

@@ -13,7 +13,15 @@ from msgspec.structs import replace
 from accordant.cache import Cache
 from accordant.deadline import allowance
 from accordant.model.system import Action, Axiom, Model, Property
-from accordant.model.term import conjuncts, forall, free_variables, negation, symbols_of
+from accordant.model.term import (
+    Term,
+    conjunction,
+    conjuncts,
+    forall,
+    free_variables,
+    negation,
+    symbols_of,
+)
 from accordant.prove.hypotheses.used_assumptions import work_of
 from accordant.prove.request import Resources, Stopping, Strategy
 from accordant.prove.solve import NOT_ASKED, solve
@@ -63,7 +71,18 @@ def unreachable(
 def _denials(actions: Sequence[Action]) -> Iterator[Property]:
     """Yield that a conjunct about the state never holds, for each one in an asserting guard."""
     for action in (action for action in actions if action.assertions):
-        for part in conjuncts(action.guard):
-            if any(symbol.mutable for symbol in symbols_of(part)):
-                variables = [one for one in action.parameters if one in free_variables(part)]
-                yield Property("invariant", "", forall(variables, negation(part)))
+        parts = conjuncts(action.guard)
+        rigid = [part for part in parts if not any(s.mutable for s in symbols_of(part))]
+        for part in (part for part in parts if part not in rigid):
+            case = _with_premises(part, rigid)
+            variables = [one for one in action.parameters if one in free_variables(case)]
+            yield Property("invariant", "", forall(variables, negation(case)))
+
+
+def _with_premises(part: Term, rigid: Sequence[Term]) -> Term:
+    """Return a conjunct with those that say what its variables are, such as a counter's literal."""
+    known = [part]
+    for term in known:
+        shared = (one for one in rigid if not free_variables(one).isdisjoint(free_variables(term)))
+        known += [one for one in shared if one not in known]
+    return conjunction(known)

@@ -61,6 +61,9 @@ _DRAWS = 2
 _FEW = 11
 """A parameter with at most so many allowed values, like those from 0 to 10, takes all of them."""
 
+_MANY = 200
+"""More nodes, and a greater value of a parameter, than any instance has."""
+
 _LITERALS = 8
 """How many values at and above the spec's literals are tried for one parameter."""
 
@@ -414,9 +417,24 @@ def varied(
 
 
 def faults(model: Model, scope: Scope) -> set[str]:
-    """Return the roles that can have a faulty node in an instance, and its positive parameters."""
+    """Return what some instance of a check has to have, as far as this one has it.
+
+    These are a faulty node of each role, a positive value of each parameter, and every value of a
+    parameter that has only a few.
+    """
     faulty = {one.role.name for one in model.byzantine if most_faulty(one, scope)}
-    return faulty | {name for name, value in scope.parameters if value > 0}
+    values = {f"{name} = {n}" for name, n in scope.parameters if _has_few_values(model, name)}
+    return faulty | values | {name for name, value in scope.parameters if value > 0}
+
+
+def _has_few_values(model: Model, name: str) -> bool:
+    """Whether a parameter's own condition allows only few values, with any number of nodes."""
+    (condition,) = (one.condition for one in model.assumptions if one.parameter == name)
+    if any(q.kind == "parameter" and q.name != name for q in quantities(condition)):
+        return False
+    totals = {q.name: _MANY for q in quantities(condition) if q.kind == "total"}
+    allowed = (n for n in range(_MANY) if evaluate_condition(condition, 0, totals, {name: n}))
+    return len([*islice(allowed, _FEW + 1)]) <= _FEW
 
 
 def counted_roles(model: Model) -> frozenset[str]:

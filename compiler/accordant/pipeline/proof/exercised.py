@@ -136,7 +136,7 @@ def _never(model: Model, code: UnrunCode, names: Sequence[str]) -> str:
     """Say that some handlers, or some branches, have not run."""
     if names[0] not in code.branches:
         return f"{handler_list(model, names)} never ran {_NOWHERE}"
-    return f"{branch_list((code.branches[n] for n in names), code.branches.values())} {_NOWHERE}"
+    return f"{branch_list([code.branches[n] for n in names], code.branches.values())} {_NOWHERE}"
 
 
 def _run_all(code: UnrunCode, larger: _LargerInstances, seed: int) -> None:
@@ -153,7 +153,9 @@ def _run_all(code: UnrunCode, larger: _LargerInstances, seed: int) -> None:
     # A handler may wait for a branch, like one for a message that is only sent there.
     parts = (*code.handlers, *code.branches)
     larger.dead |= code.unreachable(unknown(parts))
-    if reached := code.reached(unknown(code.branches), seed):
+    if reached := code.reached(
+        {name: code.branches[name] for name in unknown(code.branches)}, seed
+    ):
         larger.add(reached, are_reached=True)
         larger.check_each(reached)
         # The failures of those may have left the prover no work for the others.

@@ -38,8 +38,11 @@ from accordant.verdict import (
     PropertyResult,
     Reachable,
     Unknown,
+    has_cause,
 )
 lazy from accordant.model.liveness.found_steps import without_outlines
+lazy from accordant.modelcheck.code_parts import testing
+lazy from accordant.modelcheck.instances.scope import BUDGETS
 lazy from accordant.modelcheck.instances.thresholds import beyond_thresholds
 lazy from accordant.modelcheck.liveness.probe import Probe
 lazy from accordant.pipeline.checks.found_proofs import checker_decides
@@ -276,6 +279,11 @@ class Liveness:
         needs = beyond_thresholds(self._model, claim.compared)
         probe = Probe(self._model, claim, self._options.seed, needs)
         result = check(work, given, probe=None if self._is_brief else probe)
+        if has_cause(result.verdict, Cause.UNTESTED) and not self._is_brief:
+            for need in code.reached({"tested": testing(claim)}, self._options.seed).values():
+                sizes = {n: size for n, size in need.scope.sizes if n not in BUDGETS}
+                sizes |= dict(need.scope.parameters) | given
+                result = check(end.work_left, sizes, need.integers, probe)
         if isinstance(verdict := result.verdict, Possible):
             if self._is_brief:
                 return structs.replace(result, verdict=unexercised(verdict))

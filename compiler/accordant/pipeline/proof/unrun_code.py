@@ -1,6 +1,6 @@
 """The handlers and branches that a model check has not run, and what is known of them."""
 
-from collections.abc import Collection, Sequence, Set
+from collections.abc import Collection, Mapping, Sequence, Set
 from functools import cached_property
 from typing import Final
 
@@ -12,7 +12,7 @@ from accordant.heuristics import heuristic
 from accordant.model.system import Action, Axiom, Model
 from accordant.model.term import FALSE, conjunction, implication
 from accordant.modelcheck.armed import with_armed_timers
-from accordant.modelcheck.code_parts import asserting, branches, sensors
+from accordant.modelcheck.code_parts import Branch, asserting, branches, sensors
 from accordant.modelcheck.handlers import handler_name, handlers
 from accordant.modelcheck.influence import Subject, influence_on
 from accordant.modelcheck.instances.handler_sizes import small_violations
@@ -60,11 +60,11 @@ class UnrunCode:
         open_ = [one for one in self._model.properties if one.name not in self._proved]
         return unreachable(self._without, names, open_, self._facts, self._cache, _PROOF_WORK)
 
-    def reached(self, names: Collection[str], seed: int) -> dict[str, Need]:
+    def reached(self, wanted: Mapping[str, Branch], seed: int) -> dict[str, Need]:
         """Return the sizes and values with which the search for a bug takes some branches."""
         model = untimed(self._model.without_instances, ()) if self._model.clocks else None
         model = model or self._armed
-        own = [*sensors(model, model.actions, names, self.branches)]
+        own = [*sensors(model, model.actions, wanted, wanted)]
         steps = (replace(one, assertions=()) for one in model.actions)
         model = replace(model, actions=(*steps, *map(asserting, own)), properties=())
         found = {}
