@@ -137,6 +137,13 @@ class Tab:
         self.value(f"{found}.click()")
         self.settle()
 
+    def click_at(self, x: float, y: float, count: int = 1) -> None:
+        """Click whatever is at a point of the window, as a mouse does."""
+        for kind in ("mousePressed", "mouseReleased"):
+            event = {"x": x, "y": y, "button": "left", "clickCount": count}
+            self.call("Input.dispatchMouseEvent", type=kind, **event)
+        self.settle()
+
     def settle(self) -> None:
         self.wait("!document.querySelector('[aria-busy]')")
 

@@ -1,14 +1,17 @@
 """The step page and the report, used with a mouse and a keyboard on small screens."""
 
 from contextlib import ExitStack
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
+from accordant.report.html.write import html
 
 from tests.command.running import run
 from tests.command.test_saved_scenarios import GATE
 from tests.report.browser import browser_tab, needs_browser
 from tests.report.causes import CRASH, LOST
+from tests.report.documents import document, ping
 from tests.report.test_explorer import served
 
 pytestmark = [needs_browser, pytest.mark.ci]
@@ -38,6 +41,18 @@ def page(tab, tmp_path, monkeypatch):
         yield opened
 
 
+@pytest.fixture
+def report(tab, tmp_path):
+    """Return a function that opens a report, whose only part has some fields replaced."""
+
+    def opened(width=1280, **fields):
+        whole, file = document(), tmp_path / f"{width}.html"
+        file.write_text(html(replace(whole, parts=(replace(whole.parts[0], **fields),))))
+        tab.open(file.as_uri(), width, 600)
+
+    return opened
+
+
 def first(selector):
     return f"document.querySelector({selector!r})"
 
@@ -46,15 +61,63 @@ def has_focus(tab, selector):
     return tab.value(f"{FOCUSED}.matches({selector!r})")
 
 
+def middle(tab, selector, text=""):
+    """Return the middle of the first element with a text."""
+    every = f"[...document.querySelectorAll({selector!r})]"
+    box = tab.box(f"{every}.find((e) => e.textContent.includes({text!r}))")
+    return box["x"] + box["width"] / 2, box["y"] + box["height"] / 2
+
+
+def is_in_sight(tab, selector):
+    """Whether the middle of an element is in the window, with nothing in front of it."""
+    x, y = middle(tab, selector)
+    return tab.value(f"{first(selector)}.contains(document.elementFromPoint({x}, {y}))")
+
+
+def assert_the_arrows_stay(tab, steps):
+    """Click the arrows at the top of the page, and then all the way back from the path's end."""
+    tab.value("scrollTo(0, 0)")
+    for arrow, numbers in (("←", (steps - 1, steps - 2)), ("→", (steps - 1, steps))):
+        point = middle(tab, ".tools button", arrow)
+        for number in numbers:
+            tab.click_at(*point)
+            assert tab.texts(".count") == [f"{number} of {steps}"]
+    tab.value(f"{first('.row.now')}.scrollIntoView({{block: 'center'}})")
+    point = middle(tab, ".tools button", "←")
+    for number in reversed(range(steps)):
+        tab.click_at(*point)
+        assert tab.texts(".count") == [f"{number or 'start'} of {steps}"]
+        assert is_in_sight(tab, ".row.now")
+
+
+def test_clicks_on_an_arrow_take_no_step_and_notices_are_in_sight(tab, page):
+    address = page(GATE)
+    for _ in range(10):
+        tab.click(".offer", "Red")
+    for width in (1280, 390):
+        tab.open(address, width, 600)
+        tab.wait(first(".offer"))
+        tab.click(".save button", "schedule")  # the first click removes its notice
+        assert_the_arrows_stay(tab, 10)
+        Path("spec.accord").write_text(f"{GATE}# edited")
+        tab.click(".row", "10")
+        assert "was edited" in tab.texts(".answer")[0]
+        assert is_in_sight(tab, ".answer")
+        Path("spec.accord").write_text(GATE)
+
+
+@pytest.mark.parametrize("width", [1280, 390])
+def test_the_arrows_of_a_report_stay_under_the_pointer(tab, report, width):
+    report(width, executions=(replace(ping(14), title="long"),), title="Ping", summary="")
+    assert_the_arrows_stay(tab, 14)
+
+
 @pytest.mark.slow
 def test_a_double_click_takes_one_step_and_its_output_is_shown(tab, page):
     page(GATE)
-    box = tab.box("[...document.querySelectorAll('.offer')].find((e) => /Red/.test(e.textContent))")
+    point = middle(tab, ".offer", "Red")
     for count in (1, 2):
-        for kind in ("mousePressed", "mouseReleased"):
-            at = {"x": box["x"] + 9, "y": box["y"] + 9, "button": "left", "clickCount": count}
-            tab.call("Input.dispatchMouseEvent", type=kind, **at)
-        tab.settle()
+        tab.click_at(*point, count)
     assert tab.texts(".row .event")[1:] == ["d1 request Leave"]
     assert "output Painted(Red)" in tab.texts(".row.now")[0]
     assert "d1: on request Leave, pick colour = Red" in tab.texts(".offer")  # it outputs again

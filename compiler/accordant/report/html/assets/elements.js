@@ -86,6 +86,23 @@ function keepingFocus(root, change) {
 }
 
 /**
+ * Scroll the page as little as it takes to have a part in sight, clear of its section's sticky panels.
+ * @param {Element} part
+ */
+function keepInSight(part) {
+  const panels = [...(part.closest("section")?.querySelectorAll(".bar, .heads, .moment, .choose, .about") ?? [])];
+  const sticky = panels.filter((panel) => getComputedStyle(panel).position === "sticky");
+  if (!sticky.length || sticky.some((panel) => panel.contains(part))) return;
+  const above = sticky.filter((panel) => panel.matches(".bar, .heads"));
+  const sheet = sticky.find((panel) => getComputedStyle(panel).bottom === "0px");
+  const least = above.reduce((sum, panel) => sum + panel.getBoundingClientRect().height, 0);
+  const most = window.innerHeight - (sheet?.clientHeight ?? 0) - 12;
+  const { top, bottom } = part.getBoundingClientRect();
+  if (top < least) window.scrollBy({ top: top - least });
+  else if (bottom > most) window.scrollBy({ top: Math.min(bottom - most, top - least) });
+}
+
+/**
  * Return a sentence in which what stands between backticks is set as code.
  * @param {string} text
  * @returns {Child[]}

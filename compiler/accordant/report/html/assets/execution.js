@@ -56,20 +56,18 @@ class ExecutionView {
     this.count = make("output", { class: "count" });
     this.slider = make("input", {
       type: "range", min: 0, "aria-label": "Step",
-      oninput: () => this.go(Number(this.slider.value) - 1),
+      oninput: () => this.steer(Number(this.slider.value) - 1),
     });
+    this.bar = make("div", { class: "bar" }, this.tools());
     this.element = make(
       "section",
       { class: `execution ${execution.tone}` },
       ...execution.remarks.map((remark) => make("p", { class: "hint" }, ...prose(remark))),
-      this.tools(),
+      this.bar,
       this.stage,
       this.spoken,
     );
     this.element.addEventListener("pointerdown", () => this.moved(this), true);
-    this.stage.addEventListener("focusin", ({ target }) => {
-      if (target instanceof Element && target.matches(":focus-visible")) keepInSight(target);
-    });
     this.load(execution);
     let width = 0;
     new ResizeObserver(() => {
@@ -77,6 +75,7 @@ class ExecutionView {
       width = this.chart.clientWidth;
       this.redraw();
     }).observe(this.chart);
+    new ResizeObserver(() => this.element.style.setProperty("--bar", `${this.bar.offsetHeight}px`)).observe(this.bar);
   }
 
   /**
@@ -115,8 +114,8 @@ class ExecutionView {
     return make(
       "div",
       { class: "tools", role: "group", "aria-label": "Steps" },
-      make("button", { class: "step", title: "Previous step (←)", "aria-label": "Previous step", onclick: () => this.move(-1) }, "←"),
-      make("button", { class: "step", title: "Next step (→)", "aria-label": "Next step", onclick: () => this.move(1) }, "→"),
+      make("button", { class: "step", title: "Previous step (←)", "aria-label": "Previous step", onclick: () => this.steer(this.neighbour(-1)) }, "←"),
+      make("button", { class: "step", title: "Next step (→)", "aria-label": "Next step", onclick: () => this.steer(this.neighbour(1)) }, "→"),
       this.slider,
       this.count,
       filter,
@@ -164,6 +163,7 @@ class ExecutionView {
 
   /** Draw the diagram anew. */
   redraw() {
+    this.element.style.minHeight = "";
     const lanes = this.nodes.filter((node) => !this.hiddenNodes.has(node));
     this.steps = this.shown();
     const { steps, marks, loop, ending } = this.execution;
@@ -257,20 +257,36 @@ class ExecutionView {
     return told;
   }
 
-  /** @param {number} by */
-  move(by) {
+  /**
+   * Return the shown step that is so many rows from the chosen one.
+   * @param {number} by
+   */
+  neighbour(by) {
     const places = [-1, ...(this.steps ?? [])];
     const now = places.findLastIndex((index) => index <= this.at);
-    this.go(places[Math.max(0, Math.min(places.length - 1, now + by))]);
+    return places[Math.max(0, Math.min(places.length - 1, now + by))];
   }
 
-  /** @param {number} index */
-  go(index) {
+  /**
+   * Choose a step without moving the tools, or the next click would hit something else.
+   * So the page scrolls only while they stick to its top, and it does not get shorter.
+   * @param {number} index
+   */
+  steer(index) {
+    this.element.style.minHeight = `${this.element.offsetHeight}px`;
+    this.go(index, Math.abs(this.bar.getBoundingClientRect().top) < 1);
+  }
+
+  /**
+   * @param {number} index
+   * @param {boolean} [scrolls] whether the page may scroll to its row
+   */
+  go(index, scrolls = true) {
     this.at = Math.max(-1, Math.min(this.execution.steps.length - 1, index));
     this.moved(this);
     this.show();
     const row = this.chart.querySelector(".row.now");
-    if (row) keepInSight(row);
+    if (row && scrolls) keepInSight(row);
   }
 
   /** Show the chosen step. */
@@ -474,18 +490,4 @@ function statesOf({ initial, steps }) {
       return go(kept[block], block * every, index + 1);
     },
   };
-}
-
-/**
- * Scroll the page as little as it takes to have a part of a stage in sight, clear of what sticks to the edges.
- * @param {Element} part
- */
-function keepInSight(part) {
-  const panels = [...(part.closest(".stage")?.children ?? [])].filter((panel) => getComputedStyle(panel).position === "sticky");
-  if (panels.some((panel) => panel.contains(part))) return;
-  const sheet = panels.find((panel) => getComputedStyle(panel).bottom === "0px");
-  const { top, bottom } = part.getBoundingClientRect();
-  const [least, most] = [110, window.innerHeight - (sheet?.clientHeight ?? 0) - 12];
-  if (top < least) window.scrollBy({ top: top - least });
-  else if (bottom > most) window.scrollBy({ top: Math.min(bottom - most, top - least) });
 }

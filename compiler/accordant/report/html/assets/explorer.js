@@ -83,6 +83,7 @@ class Explorer {
       active = this.view = new ExecutionView(position.execution, this.source, () => this.ask("look"));
       this.view.stateFirst = true;
       this.view.stage.prepend(this.panel);
+      this.view.bar.append(this.message);
       this.element.append(this.view.element);
       this.view.redraw();
     }

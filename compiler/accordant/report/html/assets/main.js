@@ -186,8 +186,12 @@ addEventListener("keydown", (event) => {
   const by = /** @type {Record<string, number>} */ (moves)[event.key];
   if (!by || target.closest(".code")) return;
   event.preventDefault();
-  active.move(by);
+  active.go(active.neighbour(by));
   if (target.matches(".row")) /** @type {HTMLElement | null} */ (active.chart.querySelector(".row.now"))?.focus({ preventScroll: true });
+});
+
+addEventListener("focusin", ({ target }) => {
+  if (target instanceof Element && target.matches(":focus-visible")) keepInSight(target);
 });
 
 /** @type {Array<() => void>} */
