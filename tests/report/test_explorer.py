@@ -269,12 +269,30 @@ def test_calls_have_the_numbers_of_the_report(monkeypatch):
 def test_the_state_after_a_call_lacks_the_steps_that_came_before_its_answer():
     stepper = Stepper(spec(LOST_UPDATE), "", None, Call())
     explorer = Explorer(stepper)
-    here = explorer.answer(Request("open"))
     steps = ("w1: .*Go", "w1.*get.*runs", "w2: .*Go", "w1.*get.*(->|→|answer)", "w2.*get.*runs")
-    for pattern in steps:
-        offer = next(n for n, text in enumerate(here.offers) if re.match(pattern, text))
-        here = explorer.answer(Request("take", here.revision, here.at, offer))
+    here = taken(explorer, *steps)
     assert here.at == len(here.execution.steps) == 4
     offers = explorer.answer(Request("look", here.revision, 2)).offers
     assert any(re.match("w1.*put", text) for text in offers)
     assert not any(re.match("w2.*get", text) for text in offers)
+
+
+def taken(explorer, *patterns):
+    """Take the first step that matches each pattern, and return the last answer."""
+    here = explorer.answer(Request("open"))
+    for pattern in patterns:
+        offer = next(n for n, text in enumerate(here.offers) if re.search(pattern, text))
+        here = explorer.answer(Request("take", here.revision, here.at, offer))
+    return here
+
+
+@pytest.mark.regression
+def test_a_violation_stays_on_the_path_when_an_answer_ends_it():
+    text = (ROOT / "examples" / "payment.accord").read_text()
+    text += "safety at_once: forall o: Order: output Charged(o) implies output Paid(o)\n"
+    explorer = Explorer(Stepper(spec(text), "", None, Call()))
+    path = taken(explorer, "request Pay", "runs").execution
+    assert (path.ending, path.marks) == ("at_once is false here", ())
+    for pattern in ("answer", "crash"):
+        path = taken(explorer, pattern).execution
+        assert (path.ending, path.marks) == ("", ((2, "✗ violated during this call: at_once"),))

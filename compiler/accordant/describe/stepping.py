@@ -2,7 +2,7 @@
 
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
-from itertools import product
+from itertools import pairwise, product
 
 from msgspec import convert, structs
 
@@ -26,10 +26,15 @@ from accordant.verdict import Reachable, Trace
 
 def drawn(path: Path, found: Reachable | None) -> page.Execution:
     """Return a path with the steps that a report shows. It may be a verdict's execution."""
+    shown = _with_ending(path, found)
+    return replace(shown, marks=(*shown.marks, *_breaks(path, found, shown.ending)))
+
+
+def _with_ending(path: Path, found: Reachable | None) -> page.Execution:
     model, trace = path.model, path.trace
     data = convert(trace_data(model, trace, found), Execution)
     handlers = handlers_of([Action(one.name, common.place(one.span)) for one in model.actions])
-    broken, marks = path.broken(), tuple(_breaks(path, found))
+    broken = path.broken()
     if found is not None and any(one.name == found.name for one in model.scenarios):
         found = None
     if found is None and broken:
@@ -37,7 +42,6 @@ def drawn(path: Path, found: Reachable | None) -> page.Execution:
         found = Reachable(first, trace)
     why = None if found is None else witness(model, found)
     shown = execution(data, handlers, title="The path", tone="plain", witness=why)
-    shown = replace(shown, marks=(*shown.marks, *marks))
     if found is not None and found.endless is not None:
         return with_lasso(shown, lasso_of(model, found, found.endless))
     if found is not None and any(one.name == found.name for one in model.linearizabilities):
@@ -48,16 +52,21 @@ def drawn(path: Path, found: Reachable | None) -> page.Execution:
     return replace(shown, ending=f"{found.name} {verdict}", ending_lines=lines_of(why.place))
 
 
-def _breaks(path: Path, found: Reachable | None) -> Iterator[tuple[int, str]]:
-    """Yield a mark for each step at which claims break, unless the ending says the same."""
+def _breaks(path: Path, found: Reachable | None, ending: str) -> Iterator[tuple[int, str]]:
+    """Yield a mark for each step at which claims break, unless the `ending` says the same.
+
+    A call and its answer are one step, so a claim may hold again after the step that broke it.
+    """
     shown = shown_steps(path.model, path.trace, found)
     numbers = {index + 1: n for n, step in enumerate(shown, 1) for index in step.steps}
-    before = frozenset[str]()
-    for count in range(len(path.trace.states)):
-        now, number = path.broken(count), numbers.get(count, 0)
-        if now - before and (number < len(shown) or len(now) > 1):
-            yield number, f"✗ violated here: {', '.join(sorted(now - before))}"
-        before = now
+    ends = [0, *(step.steps[-1] + 1 for step in shown)]
+    broken = [path.broken(count) for count in range(len(path.trace.states))]
+    for count, (before, now) in enumerate(pairwise([frozenset[str](), *broken])):
+        number, new = numbers.get(count, 0), now - before
+        names = ", ".join(sorted(new))
+        if new and (number < len(shown) or ending != f"{names} is false here"):
+            when = "here" if new <= broken[ends[number]] else "during this call"
+            yield number, f"✗ violated {when}: {names}"
 
 
 def beginning(model: Model, trace: Trace, shown: Sequence[Shown]) -> Trace:
