@@ -5,6 +5,7 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
+from accordant.report.html.document import Change, NextStep
 from accordant.report.html.write import html
 
 from tests.command.running import run
@@ -110,6 +111,19 @@ def test_clicks_on_an_arrow_take_no_step_and_notices_are_in_sight(tab, page):
 def test_the_arrows_of_a_report_stay_under_the_pointer(tab, report, width):
     report(width, executions=(replace(ping(14), title="long"),), title="Ping", summary="")
     assert_the_arrows_stay(tab, 14)
+
+
+def test_the_advice_and_long_values_can_be_read_on_a_phone(tab, report):
+    place, value = "w1.RefundPayment.amount_to_pay_back", "some Refund(o0, 2651, Created)"
+    lines = {"undecided, not known to fail": (f"{place} = {value}",) * 9}
+    step = replace(ping().steps[0], changes=(Change(place, "none", value),))
+    advice = NextStep("", lines, "Add an invariant.", "accordant verify spec.accord")
+    report(390, next=advice, executions=(replace(ping(), steps=(step,)),), title="Ping")
+    assert is_in_sight(tab, ".next p")
+    assert is_in_sight(tab, ".next pre")
+    for cell in (".next td", ".changes td", ".card .changed td"):
+        assert tab.box(first(cell))["width"] > 180
+    assert tab.value("document.documentElement.scrollWidth") <= 390
 
 
 @pytest.mark.slow

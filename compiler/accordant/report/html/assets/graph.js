@@ -187,5 +187,5 @@ class GraphView {
  */
 function nextStep(next) {
   const rows = Object.entries(next.lines).map(([label, items]) => make("tr", {}, make("th", {}, label), make("td", {}, ...items.map((item) => make("span", {}, item)))));
-  return make("section", { class: "next" }, make("table", {}, ...rows), make("p", {}, ...prose(next.advice)), make("pre", {}, next.command));
+  return make("section", { class: "next" }, make("p", {}, ...prose(next.advice)), make("pre", {}, next.command), rows.length > 0 && make("table", {}, ...rows));
 }
