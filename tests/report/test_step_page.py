@@ -162,8 +162,8 @@ def test_an_edited_spec_is_read_again(tab, page):
     tab.click(".save button", "scenario")
     assert "was edited" in tab.texts(".answer")[0]
     assert "scenario" not in file.read_text()
-    tab.value("[...document.querySelectorAll('.save button')].at(-1).click()")  # Reset
-    tab.wait(f"{first('.offer')}?.textContent.includes('Want')")
+    tab.click(".save button", "Reset")
+    assert "Want" in tab.texts(".offer")[0]
     assert "on request Want" in tab.texts(".spec")[0]
 
     file.write_text(CRASH.replace("given := true", "gone := true"))
@@ -174,6 +174,34 @@ def test_an_edited_spec_is_read_again(tab, page):
     tab.open(address)
     tab.wait(first(".offer"))
     assert tab.texts(".ending p")[0] == "exclusive is false here"
+
+
+def test_a_reset_can_be_undone_and_a_page_follows_the_spec_of_another_window(tab, page):
+    page(GATE)
+    file = Path("spec.accord")
+
+    def after(button):
+        tab.value("scrollTo(0, 0)")
+        tab.click_at(*middle(tab, ".save button", button))
+        return tab.texts(".row .event")[1:]
+
+    tab.click(".offer", "Leave")
+    assert after("Reset") == []
+    assert after("Undo") == ["d1 request Leave"]
+    file.write_text(f"{GATE}nonsense")
+    assert after("Reset") == ["d1 request Leave"]
+    assert "as it was before the edit" in tab.texts(".answer")[0]
+
+    file.write_text("\n" * 3 + GATE.replace("left", "gone"))
+    tab.value("fetch('', {method: 'POST', body: JSON.stringify({do: 'open'})})")  # another window
+    tab.click(".offer", "Leave")
+    assert tab.texts(".answer") == ["The path was changed in another window."]
+    tab.click(".offer", "Leave")
+    assert tab.texts(".excerpt .line")[-1].strip() == "gone := true"
+    assert "gone := true" in tab.texts(".spec")[0]
+    assert after("Undo") == []
+    assert after("Undo") == ["d1 request Leave"]
+    assert tab.texts(".excerpt .line")[-1].strip() == "left := true"
 
 
 def test_the_keyboard_keeps_its_place_and_works_in_the_fields(tab, page):

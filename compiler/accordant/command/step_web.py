@@ -4,7 +4,7 @@ import os
 import secrets
 import sys
 import webbrowser
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from http import HTTPStatus
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from queue import Empty, SimpleQueue
@@ -13,14 +13,14 @@ from typing import Any, Literal
 
 import msgspec
 
-from accordant.describe.counterexamples.executions import Shown, shown_steps
+from accordant.describe.counterexamples.executions import shown_steps
 from accordant.describe.stepping import beginning, claims_at, drawn
 from accordant.diagnostics import SpecError
 from accordant.errors import UsageError
 from accordant.pipeline.stepping import Stepper
 from accordant.report.html.document import Document, Part, Position, Spec
 from accordant.report.html.write import html
-from accordant.verdict import Reachable
+from accordant.verdict import Reachable, Trace
 from accordant.version import VERSION
 
 _LONGEST = 4096
@@ -33,98 +33,116 @@ class Request(msgspec.Struct, frozen=True):
     Steps are counted as in a report.
     """
 
-    do: Literal["open", "reset", "look", "take", "scenario", "schedule"]
+    do: Literal["open", "reset", "undo", "look", "take", "scenario", "schedule"]
     revision: int = 0
     at: int = 0
     offer: int = 0
     name: str = ""
 
 
+@dataclass(frozen=True, slots=True)
+class _Version:
+    """The `whole` path at one time, with its spec and the path that was opened `first`."""
+
+    stepper: Stepper
+    first: Trace
+    whole: Trace
+
+    @classmethod
+    def opened(cls, stepper: Stepper) -> _Version:
+        trace = stepper.path.with_starts
+        return cls(stepper, trace, trace)
+
+    @property
+    def found(self) -> Reachable | None:
+        return self.stepper.found if self.whole is self.first else None
+
+
 class Explorer:
     """One path. Looking at an earlier state keeps the later steps; taking a step replaces them."""
 
     def __init__(self, stepper: Stepper) -> None:
-        self._revision, self._notice = 0, ""
-        self._shown: list[Shown] = []
-        self._begin(stepper)
-
-    def _begin(self, stepper: Stepper) -> None:
-        self._stepper, self._path = stepper, stepper.path
-        self._first = self._whole = stepper.path.with_starts
-        self._open_whole()
-
-    def _reread(self) -> str:
-        """Start again with the spec as it is now. Return what to say about that."""
-        file = self._stepper.source.path
-        try:
-            self._begin(self._stepper.reopened())
-        except (SpecError, UsageError) as error:
-            return f"{error}\nThis page still has {file} as it was before the edit."
-        self._revision += 1
-        return f"{file} was edited, so the path begins again."
+        self._revision = 0
+        self._earlier: list[_Version] = []
+        self._show(_Version.opened(stepper))
 
     def page(self) -> str:
-        """Return the page for the spec as it is now. It asks for the path when it has loaded."""
-        self._notice = self._reread() if self._stepper.is_outdated else ""
-        stepper = self._stepper
-        elements = stepper.painter.elements(self._first.states[0])
-        elements += (f"{name} = {value}" for name, value in self._first.parameters)
-        part = Part(
-            stepper.model.name,
-            "plain",
-            "exploring one instance",
-            "; ".join(elements),
-            spec=Spec(stepper.source.path, stepper.source.text),
-        )
-        return html(Document("step", VERSION, (part,)), explorer=True)
+        """Return the page. It asks for the path when it has loaded."""
+        return html(Document("step", VERSION, (self._part(),)), explorer=True)
 
     def answer(self, request: Request) -> Position:
         """Carry out a request. One that fails changes nothing, and its answer says why."""
-        position, self._notice = self._answer(request), ""
-        if not self._stepper.is_outdated:
+        position, stepper = self._answer(request), self._now.stepper
+        if position.message or not stepper.is_outdated:
             return position
-        edited = f"{self._stepper.source.path} was edited; Reset reads it again."
-        return replace(position, message=position.message or edited, outdated=True)
+        return replace(position, message=f"{stepper.source.path} was edited; Reset reads it again.")
 
     def _answer(self, request: Request) -> Position:
-        path, stepper = self._path, self._stepper
-        if request.do == "reset":
-            self._whole, self._revision = self._first, self._revision + 1
+        now, stepper = self._now, self._now.stepper
         if request.do in ("open", "reset"):
-            return replace(self._end(), message=self._notice)
+            if stepper.is_outdated:
+                return self._reread()
+            if request.do == "reset" and now.whole is not now.first:
+                self._change(replace(now, whole=now.first))
+            return self._end()
         if request.revision != self._revision or not 0 <= request.at <= len(self._shown):
-            return replace(self._end(), message="The path was changed in another window.")
-        path.open(beginning(stepper.model, self._whole, self._shown[: request.at]))
+            return self._end("The path was changed in another window.")
+        if request.do == "undo":
+            if not self._earlier:
+                return self._end("There is nothing to undo.")
+            self._revision += 1
+            self._show(self._earlier.pop())
+            return self._end()
+        stepper.path.open(beginning(stepper.model, now.whole, self._shown[: request.at]))
         try:
             if request.do == "take":
                 if not 0 <= request.offer < len(offers := stepper.offers):
                     raise UsageError("there is no such step")
-                path.take(offers[request.offer][1])
-                self._whole, self._revision = path.trace, self._revision + 1
+                stepper.path.take(offers[request.offer][1])
+                self._change(replace(now, whole=stepper.path.trace))
                 return self._end()
             save = {"scenario": stepper.save_scenario, "schedule": stepper.save_schedule}
             message = save[request.do](request.name) if request.do in save else ""
         except UsageError as error:
             message = str(error)
-        return replace(self._here(request.at), message=message)
+        return self._here(request.at, message)
 
-    @property
-    def _found(self) -> Reachable | None:
-        return self._stepper.found if self._whole is self._first else None
+    def _reread(self) -> Position:
+        """Start again with the spec as it is now, unless it has errors."""
+        file = self._now.stepper.source.path
+        try:
+            self._change(_Version.opened(self._now.stepper.reopened()))
+        except (SpecError, UsageError) as error:
+            return self._end(f"{error}\nThis page still has {file} as it was before the edit.")
+        return self._end(f"{file} was edited, so the path begins again.")
 
-    def _open_whole(self) -> None:
-        self._path.open(self._whole)
-        self._shown = shown_steps(self._stepper.model, self._whole, self._found)
+    def _change(self, version: _Version) -> None:
+        self._revision += 1
+        self._earlier.append(self._now)
+        self._show(version)
 
-    def _end(self) -> Position:
-        self._open_whole()
-        return replace(self._here(len(self._shown)), execution=drawn(self._path, self._found))
+    def _show(self, version: _Version) -> None:
+        self._now = version
+        self._shown = shown_steps(version.stepper.model, version.whole, version.found)
 
-    def _here(self, at: int) -> Position:
-        path, offers = self._path, self._stepper.offers
-        texts = tuple(text for text, _ in offers)
+    def _part(self) -> Part:
+        stepper, first = self._now.stepper, self._now.first
+        elements = stepper.painter.elements(first.states[0])
+        elements += (f"{name} = {value}" for name, value in first.parameters)
+        summary, spec = "; ".join(elements), Spec(stepper.source.path, stepper.source.text)
+        return Part(stepper.model.name, "plain", "exploring one instance", summary, spec=spec)
+
+    def _end(self, message: str = "") -> Position:
+        path = self._now.stepper.path
+        path.open(self._now.whole)
+        here = self._here(len(self._shown), message)
+        return replace(here, execution=drawn(path, self._now.found))
+
+    def _here(self, at: int, message: str) -> Position:
+        path, offers = self._now.stepper.path, self._now.stepper.offers
+        claims, texts = tuple(claims_at(path)), tuple(text for text, _ in offers)
         changing = sum(path.changes(offer) for _, offer in offers)
-        return Position(self._revision, at, (*claims_at(path),), texts, changing)
+        return Position(self._revision, at, claims, texts, changing, self._part(), message=message)
 
 
 class _Server(ThreadingHTTPServer):

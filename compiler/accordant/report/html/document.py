@@ -220,8 +220,8 @@ class Position:
     """The explorer's answer: the state `at` so many steps of the path with this `revision`.
 
     Of the enabled steps, the `offers`, the first `changing` ones have an effect. The
-    `execution` is there if the page has to draw the path again. If the spec was edited since it
-    was read, the answer is `outdated`.
+    `execution` is there if the page has to draw the path again. The `part` has the spec,
+    which another window may have read again.
     """
 
     revision: int
@@ -229,9 +229,9 @@ class Position:
     claims: tuple[Claim, ...]
     offers: tuple[str, ...]
     changing: int
+    part: Part
     execution: Execution | None = None
     message: str = ""
-    outdated: bool = False
 
 
 @dataclass(frozen=True, slots=True)

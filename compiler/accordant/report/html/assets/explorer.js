@@ -6,10 +6,9 @@ const OFFERED = 50;
 class Explorer {
   /** @param {Part} part */
   constructor(part) {
-    this.source = part.spec && new Source(part.spec);
     this.pending = Promise.resolve();
     /** @type {Position} */
-    this.position = { revision: 0, at: 0, claims: [], offers: [], changing: 0, execution: null, message: "", outdated: false };
+    this.position = { revision: 0, at: 0, claims: [], offers: [], changing: 0, part, execution: null, message: "" };
     /** @type {ExecutionView | null} */
     this.view = null;
     this.claims = make("div", { class: "here" });
@@ -34,6 +33,7 @@ class Explorer {
       button("Save as scenario", "scenario", "Add the steps up to the selected one to the spec"),
       button("Save as schedule", "schedule", "Write the steps up to the selected one to NAME.json"),
       button("Reset", "reset", "Return to the path that was opened"),
+      button("Undo", "undo", "Return to the path before the last step or Reset"),
     );
     const hint = make("p", { class: "hint" }, "Select a step to go back to it. Taking an enabled step there replaces the later ones.");
     this.element = make("div", { class: "explorer" }, save, this.message, hint);
@@ -58,8 +58,7 @@ class Explorer {
       this.element.setAttribute("aria-busy", "true");
       try {
         const body = JSON.stringify({ do: action, revision: this.position.revision, at, ...more });
-        this.show(await (await fetch(location.pathname, { method: "POST", body })).json());
-        if (action === "reset" && this.position.outdated) location.reload();
+        this.show(await (await fetch(location.pathname, { method: "POST", body })).json(), action);
       } catch {
         this.message.textContent = "No answer from `accordant step --web`. Is it still running?";
       }
@@ -67,27 +66,46 @@ class Explorer {
     });
   }
 
-  /** @param {Position} position */
-  show(position) {
+  /**
+   * @param {Position} position
+   * @param {string} action what was asked
+   */
+  show(position, action) {
+    if (JSON.stringify(position.part) !== JSON.stringify(this.position.part)) this.surround(position.part);
     this.position = position;
     this.message.textContent = position.message;
+    this.message.scrollTop = this.message.scrollHeight; // the last line has the outcome
     const rows = position.claims.toSorted((a, b) => Number(b.tone === "bad") - Number(a.tone === "bad")).map((claim) =>
       make("p", { class: `claim ${claim.tone}` }, sign(claim.tone), breakable(claim.name), make("span", { class: "word" }, claim.verdict)),
     );
     this.claims.replaceChildren(...(rows.length ? rows : ["The spec has no claims."]));
     this.list();
     if (!position.execution) return;
+    const source = position.part.spec && new Source(position.part.spec);
     if (this.view) {
+      this.view.source = source;
       this.view.load(position.execution);
     } else {
-      active = this.view = new ExecutionView(position.execution, this.source, () => this.ask("look"));
+      active = this.view = new ExecutionView(position.execution, source, () => this.ask("look"));
       this.view.stateFirst = true;
       this.view.stage.prepend(this.panel);
       this.view.bar.append(this.message);
       this.element.append(this.view.element);
       this.view.redraw();
     }
-    this.view.go(position.at - 1);
+    if (action === "take" || action === "open") this.view.go(position.at - 1);
+    else this.view.steer(position.at - 1);
+  }
+
+  /**
+   * Put the head and the spec of a part around the explorer.
+   * @param {Part} part
+   */
+  surround(part) {
+    const [header, ...rest] = partView(part, 0).children;
+    for (const old of document.querySelectorAll("article > :not(.explorer)")) old.remove();
+    this.element.before(header);
+    this.element.after(...rest);
   }
 
   /**

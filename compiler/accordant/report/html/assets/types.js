@@ -137,9 +137,9 @@
  * @property {Claim[]} claims
  * @property {string[]} offers
  * @property {number} changing
+ * @property {Part} part
  * @property {Execution | null} execution
  * @property {string} message
- * @property {boolean} outdated
  */
 
 /**
