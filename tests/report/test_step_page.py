@@ -5,15 +5,16 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
-from accordant.report.html.document import Change, NextStep
+from accordant.report.html.document import Change, NextStep, Region, Spec
 from accordant.report.html.write import html
 
 from tests.command.running import run
 from tests.command.test_saved_scenarios import GATE
 from tests.report.browser import browser_tab, needs_browser
 from tests.report.causes import CRASH, LOST
-from tests.report.documents import document, ping
+from tests.report.documents import SPEC, document, ping
 from tests.report.test_explorer import served
+from tests.report.test_graph import COUNT, node
 
 pytestmark = [needs_browser, pytest.mark.ci]
 
@@ -124,6 +125,36 @@ def test_the_advice_and_long_values_can_be_read_on_a_phone(tab, report):
     for cell in (".next td", ".changes td", ".card .changed td"):
         assert tab.box(first(cell))["width"] > 180
     assert tab.value("document.documentElement.scrollWidth") <= 390
+
+
+def test_the_graph_and_the_claims_keep_the_focus_in_sight(tab, report):
+    report(graph=tuple(map(node, range(COUNT))))
+    tab.value(f"{first('.lemma')}.focus()")
+    tab.press(" ")
+    assert has_focus(tab, ".lemma[aria-pressed=true]")
+    for _ in range(30):
+        tab.press("Tab")
+        assert is_in_sight(tab, ".lemma:focus")
+    tab.value(f"{first('.about .link')}.focus()")
+    tab.press("Enter")
+    assert is_in_sight(tab, ".lemma[aria-pressed=true]:focus")
+
+    tab.click(".claim summary", "heard")
+    tab.wait(first(".reasons"))
+    tab.value(f"{first('.reasons .link')}.focus()")  # Show the execution
+    tab.press("Enter")
+    assert is_in_sight(tab, ".tab:focus")
+
+
+def test_regions_that_share_a_line_share_its_mark(tab, report):
+    users = {"a": ("heard",), "b": ("heard", "asked"), "c": ("asked",)}
+    regions = tuple(Region("declaration", name, (2, 2), claims) for name, claims in users.items())
+    report(spec=Spec("spec.accord", SPEC, regions), executions=(), claims=())
+    tab.wait(first(".spec .line b"))  # tinting replaces the line's children
+    assert tab.texts(".mark") == ["2"]
+    tab.click_at(*middle(tab, ".mark"))
+    assert tab.texts(".note strong") == ["a", "b", "c"]
+    assert tab.texts(".note .link") == ["heard", "heard", "asked", "asked"]
 
 
 @pytest.mark.slow

@@ -118,7 +118,12 @@ class GraphView {
         tabindex: 0,
         role: "button",
         onclick: toggle,
-        onkeydown: (/** @type {KeyboardEvent} */ event) => event.key === "Enter" && toggle(),
+        onkeydown: (/** @type {KeyboardEvent} */ event) => {
+          if (event.key !== "Enter" && event.key !== " ") return;
+          event.preventDefault();
+          toggle();
+          keepInSight(/** @type {Element} */ (event.currentTarget));
+        },
       },
       draw("title", {}, `${claim.name}: ${claim.status}`),
       draw("rect", { width: this.widths[column], height: BOX.height, rx: claim.kind === "fact" ? BOX.height / 2 : 4 }),
@@ -170,13 +175,18 @@ class GraphView {
     this.panel.replaceChildren();
     if (!claim) return;
     const play = claim.execution;
+    /** The link goes with the description that it is in, so the focus moves to the box that it names. */
+    const follow = (/** @type {string} */ other) => {
+      this.select(other);
+      this.boxes.get(other)?.focus();
+    };
     fill(this.panel, [
       make("p", {}, sign(claim.tone), make("strong", {}, claim.name), make("span", { class: "quiet" }, ` ${claim.status}`)),
       claim.text && make("p", { class: "formula" }, claim.text),
       claim.open.length > 0 &&
         make("p", {}, `Not proved for ${claim.open.join(", ")}. `, play !== null && make("button", { class: "link", onclick: () => this.play(play) }, "Show the counterexample")),
-      naming("Needs", claim.needs, (other) => this.select(other)),
-      naming("Needed by", users, (other) => this.select(other)),
+      naming("Needs", claim.needs, follow),
+      naming("Needed by", users, follow),
     ]);
   }
 }

@@ -69,6 +69,7 @@ function partView(part, index) {
   const play = (/** @type {number} */ number) => {
     show(number);
     section.querySelector(".tabs")?.scrollIntoView({ block: "start" });
+    /** @type {HTMLElement | null} */ (section.querySelector(".tab[aria-pressed=true]"))?.focus({ preventScroll: true });
   };
   const graph = part.graph.length > 0 && new GraphView(part.graph, part.next?.claim ?? "", play).element;
   if (part.next) fill(section, [nextStep(part.next)]);
@@ -86,7 +87,7 @@ function partView(part, index) {
   const columns = make("div", { class: beside ? "columns" : "column" });
   /** @type {SpecView | null} */
   let spec = null;
-  const claims = new ClaimsView(part.claims, (claim) => spec?.choose(claim, claims.claims), show);
+  const claims = new ClaimsView(part.claims, (claim) => spec?.choose(claim, claims.claims), play);
   if (part.claims.length) (part.claims_first ? above : columns).append(claims.element);
   if (source) {
     spec = new SpecView(source, (name) => claims.open(name));
@@ -134,8 +135,6 @@ function executions(part, index, source, section) {
     place.replaceChildren(view.element);
     view.redraw();
     active = view;
-    const top = section.querySelector(".tabs");
-    if (top && top.getBoundingClientRect().top < 0) top.scrollIntoView({ block: "start" });
   };
   papers.push(() => {
     const shown = [...place.children];

@@ -124,13 +124,13 @@ class SpecView {
     this.code = make("pre", { class: "code", tabindex: "0", "aria-label": "The spec" });
     /** @type {Map<number, HTMLElement>} */
     this.rows = new Map();
-    /** @type {Map<string, Region>} */
-    this.claims = new Map();
     this.tinting = new IntersectionObserver((entries) => {
       for (const entry of entries) if (entry.isIntersecting) this.tint(/** @type {HTMLElement} */ (entry.target));
     }, { root: null, rootMargin: "400px" });
     for (let first = 1; first <= source.lines.length; first += CHUNK) this.chunk(first);
-    for (const region of source.spec.regions) this.mark(region);
+    for (const region of source.spec.regions) this.annotate(region);
+    const leanedOn = source.spec.regions.filter(({ leaning, broken }) => leaning.length + broken.length > 0);
+    for (const [line, regions] of Map.groupBy(leanedOn, ({ lines }) => lines[0])) this.mark(line, regions);
     this.element = make(
       "section",
       { class: source.lines.length > 1500 ? "spec long" : "spec" },
@@ -166,26 +166,36 @@ class SpecView {
   }
 
   /** @param {Region} region */
-  mark(region) {
-    const [first, last] = region.lines;
-    if (region.kind === "claim") this.claims.set(region.name, region);
-    if (region.remarks.length) {
-      const row = this.rows.get(first);
-      row?.classList.add("leaned", region.kind === "unclaimed" ? "bad" : "plain");
-      row?.after(make("div", { class: "note" }, ...region.remarks.map((text) => make("div", {}, text))));
+  annotate(region) {
+    if (!region.remarks.length) return;
+    const row = this.rows.get(region.lines[0]);
+    row?.classList.add("leaned", region.kind === "unclaimed" ? "bad" : "plain");
+    row?.after(make("div", { class: "note" }, ...region.remarks.map((text) => make("div", {}, text))));
+  }
+
+  /**
+   * Give a line one mark for all regions that begin there. It shows or hides what leans on them.
+   * @param {number} line
+   * @param {Region[]} regions
+   */
+  mark(line, regions) {
+    for (const region of regions) {
+      this.paint(region.lines, "leaned");
+      this.paint(region.lines, region.broken.length ? "bad" : "plain");
     }
-    const count = region.leaning.length + region.broken.length;
-    if (!count) return;
-    const tone = region.broken.length ? "bad" : "plain";
-    for (let number = first; number <= last; number++) this.rows.get(number)?.classList.add("leaned", tone);
-    const label = region.broken.length ? `${region.broken.length}!` : String(count);
-    this.rows.get(first)?.prepend(
-      make(
-        "button",
-        { class: `mark ${tone}`, "aria-expanded": "false", title: this.summary(region), onclick: () => this.explain(region) },
-        label,
-      ),
-    );
+    const leaning = new Set(regions.flatMap((region) => region.leaning));
+    const broken = new Set(regions.flatMap((region) => region.broken));
+    const note = make("div", { class: "note" });
+    const toggle = () => {
+      note.replaceChildren(...regions.map((region) => this.explanation(region, regions.length > 1)));
+      if (note.isConnected) note.remove();
+      else this.rows.get(line)?.after(note);
+      button.setAttribute("aria-expanded", String(note.isConnected));
+    };
+    const title = regions.map((region) => `${region.name}: ${this.summary(region)}`).join("\n");
+    const label = broken.size ? `${broken.size}!` : String(leaning.size);
+    const button = make("button", { class: `mark ${broken.size ? "bad" : "plain"}`, "aria-expanded": "false", title, onclick: toggle }, label);
+    this.rows.get(line)?.prepend(button);
   }
 
   /** @param {Region} region */
@@ -201,26 +211,16 @@ class SpecView {
   }
 
   /**
-   * Show below a region what leans on it, or hide that again.
    * @param {Region} region
+   * @param {boolean} named whether it shares its line with others
    */
-  explain(region) {
-    const row = this.rows.get(region.lines[0]);
-    const button = row?.querySelector(".mark");
-    const there = row?.nextElementSibling;
-    if (there?.classList.contains("note")) {
-      there.remove();
-      button?.setAttribute("aria-expanded", "false");
-      return;
-    }
-    button?.setAttribute("aria-expanded", "true");
-    row?.after(
-      make(
-        "div",
-        { class: "note" },
-        naming("Does not preserve", region.broken, this.open),
-        naming(LEANING[region.kind], region.leaning, this.open),
-      ),
+  explanation(region, named) {
+    return make(
+      "div",
+      {},
+      named && make("strong", {}, region.name),
+      naming("Does not preserve", region.broken, this.open),
+      naming(LEANING[region.kind], region.leaning, this.open),
     );
   }
 
