@@ -188,18 +188,27 @@ def test_simulate_shows_the_violation_and_so_does_its_replay() -> None:
     assert execution["tone"] == "bad"
     assert "crash" in [step["kind"] for step in execution["steps"]]
     check(execution)
+    assert page["next"]["command"].endswith("generated/forgetful.py --replay found.json")
     assert run(*options, "--replay", "found.json").code == 1
     (again,) = part()["executions"]
     assert again["steps"] == execution["steps"]
 
 
+@pytest.mark.ci
+def test_a_quick_run_says_what_it_searched_and_left_out() -> None:
+    run("verify", "weak.accord", "--quick", "--no-infer", "--jobs", "1", "--report", "report.html")
+    assert part()["summary"].endswith("; --quick left out the long search for a counterexample.")
+    assert part()["next"]["lines"]["search for a violation"][0].startswith("none was found: ")
+
+
 @pytest.mark.slow
 def test_a_simulation_without_violation_shows_its_first_seed() -> None:
     run("build", "--unproved", "once.accord")
-    options = ("--seeds", "2", "--steps", "60", "--jobs", "1", "--report", "report.html")
+    options = ("--seeds", "1", "--steps", "60", "--jobs", "1", "--report", "report.html")
     assert run("simulate", "generated/once.py", *options).code == 0
     (execution,) = part()["executions"]
     assert execution["title"] == "Seed 0"
+    assert part()["figures"]["seed"] == "1"
     assert len(execution["steps"]) >= 60
     assert any(step["lines"] for step in execution["steps"])
     check(execution)

@@ -183,7 +183,7 @@ class GraphNode:
 
 @dataclass(frozen=True, slots=True)
 class NextStep:
-    """What to do about a failed proof. `claim` is the one to work on; `lines` are by label."""
+    """What to do about a failure. `claim` is the one to work on, if any; `lines` are by label."""
 
     claim: str
     lines: Mapping[str, tuple[str, ...]]

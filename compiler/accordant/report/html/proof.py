@@ -6,6 +6,7 @@ from typing import Final
 from accordant.document.proofs import Failure, Node, Relevant, Verification
 from accordant.report.html.document import GraphNode, NextStep, Tone
 from accordant.report.text.failure import CUT_SHORT, broken, name_for_users
+from accordant.report.text.instances import deep_lines
 
 _TONES: Final[Mapping[str, Tone]] = {
     "proved": "good",
@@ -78,6 +79,16 @@ def _undecided(failure: Failure) -> Iterator[str]:
     yield from (f"{claim}: {', '.join(dict.fromkeys(own))}" for claim, own in steps.items())
 
 
+def _searched(failure: Failure) -> Iterator[str]:
+    """Yield how far the search for a violating execution went."""
+    if failure.checked is None:
+        yield "there was none"
+        return
+    yield f"none was found: {failure.searched}"
+    if failure.checked.deep is not None:
+        yield from deep_lines(failure.checked.deep)
+
+
 def next_step(data: Verification) -> NextStep | None:
     """Return the open obligation with its relevant state, and the next command."""
     failure = data.failure
@@ -95,6 +106,7 @@ def next_step(data: Verification) -> NextStep | None:
         "false for": state.instance,
         "other failing steps": [broken(one) for one in failure.other_steps],
         "undecided, not known to fail": [*_undecided(failure)],
+        "search for a violation": [*_searched(failure)],
     }
     given = {label: tuple(items) for label, items in lines.items() if any(items)}
     name = failure.name or ""

@@ -5,7 +5,7 @@ from typing import Final
 
 from accordant.document import common
 from accordant.document.runs import Exploration, Instance, Replay, Run, Simulation, TraceCheck
-from accordant.report.html.document import Claim, Lines, Part, Tone, tone_of
+from accordant.report.html.document import Claim, Lines, NextStep, Part, Tone, tone_of
 from accordant.report.html.executions import execution, handlers_of, lines_of, sentence
 from accordant.report.html.recovery import recovery_plots
 from accordant.report.text.explore import complete, conclusion
@@ -20,6 +20,12 @@ _KINDS: Final = {"safety": "Safety", "invariant": "Invariants"}
 def claim_lines(claims: list[common.Claim], name: str) -> Lines | None:
     """Return the lines of a claim."""
     return next((lines_of(claim.place) for claim in claims if claim.name == name), None)
+
+
+def figure(count: int, noun: str) -> dict[str, str]:
+    """Return an entry of a part's figures: `{"seed": "1"}`, `{"seeds": "2"}`."""
+    number, _, name = plural(count, noun).partition(" ")
+    return {name: number}
 
 
 def titled(kind: str, name: str) -> str:
@@ -81,8 +87,8 @@ def explore_part(run: Exploration, text: str) -> Part:
             *(f"Assumed, not proved: {line}" for line in run.assumptions),
         ),
         figures={
-            "states": f"{sum(instance.states for instance in run.instances):,}",
-            "fully explored instances": str(complete(run)),
+            **figure(sum(instance.states for instance in run.instances), "state"),
+            **figure(complete(run), "fully explored instance"),
         },
         claims=(
             *_properties(run.claims, {} if name is None else {name: ""}, run.unsure),
@@ -129,8 +135,8 @@ def simulation_part(run: Simulation) -> Part:
         verdict=run.status,
         summary=summary,
         figures={
-            "seeds": f"{run.seeds:,}",
-            "steps": f"{run.total_steps:,}",
+            **figure(run.seeds, "seed"),
+            **figure(run.total_steps, "step"),
             "steps per second": f"{run.steps_per_second:,.0f}",
         },
         remarks=(
@@ -144,6 +150,7 @@ def simulation_part(run: Simulation) -> Part:
             *_handlers(run),
         ),
         pictures=tuple(recovery_plots(run.liveness)),
+        next=NextStep("", {}, "To replay the violation:", run.replay) if run.replay else None,
     )
 
 

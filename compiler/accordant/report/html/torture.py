@@ -5,6 +5,7 @@ from pathlib import Path
 
 from accordant.document.runs import Torture
 from accordant.report.html.document import Claim, Part, Picture, tone_of
+from accordant.report.html.runs import figure
 from accordant.report.text.plurals import plural
 from accordant.report.text.torture import TIMED_OUT, faults
 
@@ -20,9 +21,9 @@ def torture_part(run: Torture) -> Part:
         summary=f"{plural(run.nodes, 'node')}, {run.seconds:g} s of load and faults, "
         f"seed {run.seed}.",
         figures={
-            "operations": f"{run.operations:,}",
+            **figure(run.operations, "operation"),
             "without an answer": f"{run.unanswered:,}",
-            **({"acknowledged writes": f"{run.acknowledged:,}"} if store else {}),
+            **(figure(run.acknowledged, "acknowledged write") if store else {}),
         },
         remarks=(f"Faults: {faults(run)}.",),
         claims=tuple(_claims(run)),

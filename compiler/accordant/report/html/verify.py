@@ -36,11 +36,12 @@ from accordant.report.html.executions import (
     with_lasso,
 )
 from accordant.report.html.proof import graph_of, next_step
-from accordant.report.html.runs import unchecked_claims
+from accordant.report.html.runs import figure, unchecked_claims
 from accordant.report.html.upgrade import with_upgrade
 from accordant.report.text.failure import CUT_SHORT
 from accordant.report.text.instances import (
     fixed_bugs,
+    left_out,
     listed,
     operation_text,
     seen,
@@ -100,6 +101,8 @@ def verify_part(data: Verification, text: str, spec: Spec | None) -> Part:
     )
     if data.upgrade is not None:
         part = with_upgrade(part, data, data.upgrade)
+    if (clause := left_out(data)) not in part.summary:
+        part = replace(part, summary=f"{part.summary.removesuffix('.')}{clause}.")
     if data.check is not None and data.check.doubt is not None:
         return replace(part, summary=data.check.doubt)
     if data.status != "unfinished":
@@ -126,8 +129,7 @@ def _figures(data: Verification) -> dict[str, str]:
     """Return the number of the spec's own claims, in all and by verdict."""
     own = [one for one in data.verdicts() if not isinstance(one, Fact) or data.states(one)]
     verdicts = Counter(map(status_text, own))
-    counted = {"claim" if len(own) == 1 else "claims": len(own), **verdicts}
-    return {name: f"{count:,}" for name, count in counted.items()}
+    return figure(len(own), "claim") | {name: f"{count:,}" for name, count in verdicts.items()}
 
 
 def _may_break(data: Verification, claim: str) -> bool:

@@ -192,7 +192,7 @@ class GraphView {
 }
 
 /**
- * What to do about a failed proof.
+ * What to do about a failed proof or a violation.
  * @param {NextStep} next
  */
 function nextStep(next) {
