@@ -2,15 +2,19 @@
 
 import re
 from collections.abc import Callable, Iterable, Iterator, Sequence
+from dataclasses import replace
 from itertools import pairwise
 
 from accordant.describe.counterexamples.calls import CallEvent
 from accordant.describe.counterexamples.clocks import readings
 from accordant.describe.counterexamples.executions import StepText, describe_step, other_outputs
 from accordant.describe.counterexamples.states import Painter, added, changes
+from accordant.finite.domains.clock_taint import timed_parameters, timed_symbols
 from accordant.finite.domains.naming import Naming
-from accordant.finite.structure import Structure
+from accordant.finite.evaluate import evaluate
+from accordant.finite.structure import Row, Structure
 from accordant.model.system import Model, Ticked
+from accordant.model.term import exists
 from accordant.modelcheck.interactive import Offer
 from accordant.verdict import Step, Trace
 
@@ -32,14 +36,15 @@ def scenario_text(
     broken: str | None,
     mark: str = "",
     instead_of: Callable[[int], Iterable[Offer]] = lambda _: (),
+    open_times: bool = False,
 ) -> str:
     """Return a declaration that the execution fits.
 
     `broken`: the property that it violates, if that is what it is to show. `mark` is added to the
     names of nodes and values, for specs that have something of such a name. `instead_of` gives the
-    other steps that were enabled at an index.
+    other steps that were enabled at an index. With `open_times`, it has `_` for readings of clocks.
     """
-    start = trace.states[0]
+    start, times = trace.states[0], _times(model, trace) if open_times else set()
     painter = Painter(model, start, trace.named, plain=True)
     painter.naming = _names(model, start, painter.naming, mark)
     painter.clocks = dict(readings(model, start, painter.naming))
@@ -59,9 +64,10 @@ def scenario_text(
             made = delayed[event.copy] if event.kind == "lands" else event
             operation = made.site.label.partition(".")[2]
             written = _OPEN.sub("_", made.site.written(made.arguments, operation))
-            steps.append(f"{made.caller}: {written} {event.kind}")
+            steps.append(f"{made.caller}: {_without(times, written)} {event.kind}")
         elif not isinstance(step.action.trigger, Ticked):
-            steps.append(_line(text))
+            is_open = times and _has_times(model, step)
+            steps.append(_without(times, _line(text)) if is_open else _line(text))
     # Time may pass before any step. After the last one it needs `...`, which allows more.
     if broken and trace.steps and isinstance(trace.steps[-1].action.trigger, Ticked):
         steps.append("...")
@@ -69,16 +75,36 @@ def scenario_text(
     expected = [f"violation of {broken}"]
     if broken is None:
         known = {*re.findall(r"\w+", "\n".join(lines)), *(sort.name for sort in model.singles)}
-        expected = _ending(painter, trace, known, instead_of) or ["true"]
+        expected = _ending(painter, trace, known, instead_of, times) or ["true"]
     joint = " and " if len(" and ".join(expected)) < 90 else "\n        and "
     return "\n".join([*lines, f"    expect {joint.join(expected)}"]) + "\n"
 
 
-def transcript(model: Model, trace: Trace) -> list[list[str]]:
+def _times(model: Model, trace: Trace) -> set[str]:
+    """Return the numbers of an execution that may come from a clock."""
+    symbols, rows = timed_symbols(model), list[Row]()
+    for state in trace.states:
+        rows += (row for symbol in symbols for row in state.relations.get(symbol, ()))
+        tables = (state.functions.get(symbol, {}) for symbol in symbols)
+        rows += ((*row, value) for table in tables for row, value in table.items())
+    return {str(value) for row in rows for value in row if type(value) is int}
+
+
+def _has_times(model: Model, step: Step) -> bool:
+    """Whether the message or timer of a step may carry a time. Its other numbers identify it."""
+    return bool(timed_parameters(step.action, timed_symbols(model)))
+
+
+def _without(times: set[str], text: str) -> str:
+    return _NUMBER.sub(lambda number: "_" if number[0] in times else number[0], text)
+
+
+def transcript(model: Model, trace: Trace, open_times: bool = False) -> list[list[str]]:
     """Return each step with its choices and effects, without what a scenario cannot fix.
 
     That is the names, so nodes and values are numbered as they appear. With clocks it is also the
-    passage of time, and so the numbers in effects.
+    passage of time, and so the numbers in effects. With `open_times` it is the numbers in events
+    too, and whether a number is new. The branches that a step takes then stand for such effects.
     """
     painter, start = Painter(model, trace.states[0], plain=True), trace.states[0]
     sorts = {name: s for (s, _), name in painter.naming.names.items() if model.sort(s.name).atomic}
@@ -93,14 +119,26 @@ def transcript(model: Model, trace: Trace) -> list[list[str]]:
         text = re.sub(r"\w+", numbered, text)
         return _SET.sub(lambda members: ", ".join(sorted(members[0].split(", "))), text)
 
+    def event(step: Step, before: Structure) -> str:
+        text = describe_step(painter, step, before)
+        if not open_times:
+            return str(text)
+        if text.event is not None or _has_times(model, step):
+            text = replace(text, what=_NUMBER.sub("_", text.what))
+        conditions = (exists(branch.rounds, branch.condition) for branch in step.action.branches)
+        taken = [evaluate(condition, before, step.arguments) for condition in conditions]
+        return f"{text} {step.action.name} {taken}"
+
     steps = [
         (step, before, after)
         for step, (before, after) in zip(trace.steps, pairwise(trace.states), strict=True)
         if not isinstance(step.action.trigger, Ticked)
     ]
-    texts = [renamed(str(describe_step(painter, step, before))) for step, before, _ in steps]
+    texts = [renamed(event(step, before)) for step, before, _ in steps]
     effects = ([f"{what} {value}" for what, value in _effects(painter, *step)] for step in steps)
-    if painter.clocks:
+    if open_times:
+        effects = ([effect for effect in own if not _NUMBER.search(effect)] for own in effects)
+    elif painter.clocks:
         effects = ([_NUMBER.sub("_", effect) for effect in own] for own in effects)
     return [[text, *sorted(map(renamed, own))] for text, own in zip(texts, effects, strict=True)]
 
@@ -180,9 +218,13 @@ def _decisive(
 
 
 def _ending(
-    painter: Painter, trace: Trace, known: set[str], instead_of: Callable[[int], Iterable[Offer]]
+    painter: Painter,
+    trace: Trace,
+    known: set[str],
+    instead_of: Callable[[int], Iterable[Offer]],
+    times: set[str],
 ) -> list[str]:
-    """Return formulas over the `known` names that hold at the end.
+    """Return formulas over the `known` names that hold at the end, without these `times`.
 
     They are about the choices, and about the last step that has an effect. If no step has one,
     they are about the variables.
@@ -204,10 +246,13 @@ def _ending(
     def formula(what: str, is_place: bool) -> str:
         if not is_place:
             text = what.partition(" to every ")[0]
+            text = _without(times, text) if what in records else text
             return "" if _OPEN.search(text) else "not " * (what not in records) + text
         value, variable = values.get(what), variables.get(what)
         is_ghost = " " in what.partition("[")[0]  # such as `invoked Write[c1]`
         if value is None or is_ghost or what in painter.clocks or _TOO_LONG.search(what + value):
+            return ""
+        if not times.isdisjoint(_NUMBER.findall(f"{what} {value}")):
             return ""
         if variable is not None and variable.is_phase:
             return f"{what.rpartition('.')[0]} is down" * (value == "Down")
@@ -221,6 +266,8 @@ def _ending(
 
     final = next(filter(None, map(stated, reversed(effects))), None)
     found = [*stated(_decisive(painter, trace, instead_of)), *(final or ())]
+    if times:  # only the effects then say which timers and deadlines had passed
+        found += stated(effect for own in effects for effect in own)
     found = found or stated((place, "") for place in last.places if place in variables)[:3]
     for sort in model.orders if found else ():  # names alone do not say which value is greater
         names = (painter.naming(sort, element) for element in trace.states[0].carriers[sort][1:])
