@@ -88,6 +88,48 @@ def test_a_path_with_ticks_is_found_again_with_its_times(step) -> None:
     assert "Server: on Claim(3941) from c1" in result.out
 
 
+STAMPS = """\
+protocol Stamps
+clocks drift 1 percent
+request Go
+message Stamp(time: int)
+message Count(number: int)
+role Client single never crashes:
+    on request Go:
+        send Stamp(now) to Server
+        send Count(0) to Server
+        send Count(1) to Server
+role Server single never crashes:
+    last: int
+    sum: int
+    late: bool
+    on Count(number): sum += number + 1
+    on Stamp(time):
+        if now > time + 700: late := true
+        last := now
+"""
+
+WAIT = ["700 pass"] * 2
+"""With drift, the clocks then have readings that the search for a scenario does not try."""
+
+
+@pytest.mark.ci
+def test_times_that_verify_would_not_try_are_left_open(step) -> None:
+    assert "written" in step(STAMPS, *WAIT, "go", "count(0)", *WAIT, "stamp", "save mine")
+    saved = Path("spec.accord").read_text().removeprefix(STAMPS)
+    assert "Server: Count(0) from Client\n    Server: Stamp(_) from Client" in saved
+    result = run("verify", "spec.accord", "--only", "mine", "--jobs", "1")
+    assert (result.code, "late = true" in result.out) == (0, True)
+
+
+@pytest.mark.ci
+def test_open_times_never_lead_into_another_branch(step) -> None:
+    text = STAMPS.replace("late := true\n        last", "last")
+    out = step(text, *WAIT, "go", *WAIT, "stamp", "save mine")
+    assert "would confirm another path, which differs at `s1: on Stamp(1414)" in out
+    assert Path("spec.accord").read_text() == text
+
+
 @pytest.mark.regression
 def test_a_path_that_is_not_found_again_is_not_written(step) -> None:
     """A scenario has one value of a type of which it names none, and this path needs two."""

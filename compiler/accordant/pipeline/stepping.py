@@ -64,6 +64,10 @@ class Stepper:
             return None
         return self.found if self.path.trace.steps == self.found.trace.steps else None
 
+    @property
+    def _is_timed(self) -> bool:
+        return any(isinstance(step.action.trigger, Ticked) for step in self.path.trace.steps)
+
     def text(self, offer: Offer) -> str:
         """Return an enabled step in words."""
         text = str(describe_step(self.painter, offer.step, self.path.trace.states[-1]))
@@ -108,6 +112,7 @@ class Stepper:
         """Return the path as a scenario, and the spec with it.
 
         Raises `UsageError` unless the execution that `verify` finds for it is the path.
+        It tries only some amounts of time, so the scenario may have to leave its times open.
         """
         self._check("scenario", name)
         broken = self.path.broken()
@@ -116,11 +121,12 @@ class Stepper:
             checked = (one.name for one in self.model.linearizabilities)
             violated = violated or next((n for n in checked if n == found.name), None)
         # A violation may not imply the path's choices, which a formula can do.
-        for expected in dict.fromkeys((violated, None)):
-            text, whole, model = self._written(name, violated, expected)
+        ways = (violated, False), (None, False), (violated, self._is_timed)
+        for expected, open_times in dict.fromkeys(ways):
+            text, whole, model = self._written(name, violated, expected, open_times)
             if text.endswith("expect true\n"):
                 problem = "it has no effect that a scenario could expect"
-            elif not (problem := self._deviation(model, name, expected)):
+            elif not (problem := self._deviation(model, name, expected, open_times)):
                 return text, whole
         raise UsageError(
             f"this path cannot be written as a scenario: {problem}\n"
@@ -128,7 +134,7 @@ class Stepper:
         )
 
     def _written(
-        self, name: str, violated: str | None, expected: str | None
+        self, name: str, violated: str | None, expected: str | None, open_times: bool
     ) -> tuple[str, str, Model]:
         """Return the path as a scenario, the spec with it, and the model of that."""
         spec = self.source.text
@@ -136,7 +142,9 @@ class Stepper:
             spec += "\n"
         for mark in ("", "_"):
             path = self.path
-            text = scenario_text(self.model, path.trace, name, expected, mark, path.instead_of)
+            text = scenario_text(
+                self.model, path.trace, name, expected, mark, path.instead_of, open_times
+            )
             if violated != expected:
                 text = f"# A bug, which violates {violated}. Delete this once it is fixed.\n{text}"
             whole = f"{spec}{text}"
@@ -148,7 +156,7 @@ class Stepper:
                     break
         raise UsageError(f"this path cannot be written as a scenario: {problem.message}")
 
-    def _deviation(self, model: Model, name: str, violated: str | None) -> str:
+    def _deviation(self, model: Model, name: str, violated: str | None, open_times: bool) -> str:
         """Return why the execution that is found for a scenario is not the path, if it is not."""
         scenario = next(s for s in model.scenarios if s.name == name)
         if claim := next((c for c in model.linearizabilities if c.name == violated), None):
@@ -160,6 +168,8 @@ class Stepper:
                 result = decide(model, scenario, _CHECKING)
             verdict = result.verdict
         if not isinstance(verdict, Reachable):
+            if self._is_timed:  # its reason is about other times than those of the path
+                return "`verify` tries only some amounts of time, and would not find it again"
             return f"`verify` would not find it again ({verdict.reason})"
         trace, own = verdict.trace, self.path.trace
         # In a scenario, the nodes without a `start` line start first.
@@ -171,8 +181,8 @@ class Stepper:
             for step, before in zip(own.steps, own.states, strict=False)
             if not isinstance(step.action.trigger, Ticked)
         )
-        both = zip_longest(transcript(model, trace), transcript(self.model, own), steps)
-        for theirs, ours, step in both:
+        both = transcript(model, trace, open_times), transcript(self.model, own, open_times)
+        for theirs, ours, step in zip_longest(*both, steps):
             if theirs != ours:
                 where = f"at `{step}`" if step else "after its end"
                 return f"`verify` would confirm another path, which differs {where}"
@@ -190,7 +200,7 @@ class Stepper:
         replace_text(self.source, whole)
         self.source = Source(self.source.path, whole)
         timed = "\nnote: a scenario does not say how much time passes; a schedule does"
-        timed *= any(isinstance(step.action.trigger, Ticked) for step in self.path.trace.steps)
+        timed *= self._is_timed
         return f"{text}{self.source.path}: written{self._caveat('scenario')}{timed}"
 
     def save_schedule(self, name: str) -> str:
