@@ -331,7 +331,6 @@ FALSE = {
         remembering("", "(open = {} or size(Worker) >= 3)", "").replace(" single", ""),
         "forall w: Worker, j: Job: j in w.open leads to j in w.done",
     ),
-    "a counter above a literal": ordered(remembering("", "job > 3", ""), "counter"),
     "a pick": POOL,
     "a map": POOL.replace("done: set Job", "done: map Job to bool")
     .replace("job not in done", "not done[job]")
@@ -421,6 +420,14 @@ def test_new_values_starve_an_old_one(name, network):
     found = verdict(FALSE[name], stable=network == "stable")
     assert isinstance(found, Reachable)
     assert found.endless.raised
+
+
+@pytest.mark.regression
+@pytest.mark.parametrize("when", ["", " when stable"])
+def test_new_values_starve_an_old_one_above_a_literal(when, tmp_path):
+    text = ordered(remembering("", "job > 3", ""), "counter").replace("ends:", f"ends{when}:")
+    (spec := tmp_path / "spec.accord").write_text(text, "utf-8")
+    assert accordant.verify(spec, cache=False, jobs=1).status == "refuted"
 
 
 @pytest.mark.slow(

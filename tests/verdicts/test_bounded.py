@@ -173,7 +173,7 @@ def test_a_bug_beyond_an_indirect_threshold_is_found(tmp_path, name):
 
 @pytest.mark.regression
 def test_an_outcome_that_needs_too_large_an_instance_leaves_the_claim_unknown(tmp_path):
-    text = without_amounts(batch("open if size(open) <= 14 else open", EMPTY))
+    text = without_amounts(batch("open if size(open) <= 14 else open - done", EMPTY))
     claim = claim_of(verified(tmp_path, text, liveness_states=2_000))
     assert claim["status"] == "unknown"
     assert "`size(open) <= 14` (line 12) was never false" in claim["reason"]
@@ -227,7 +227,7 @@ def test_explore_passes_nothing_that_the_search_refutes(tmp_path, name):
 def test_explore_checks_the_sizes_at_which_a_limit_is_reached(tmp_path):
     result = explored(tmp_path, SEATS.replace("when size(seated) <= 4", "when size(seated) < 4"))
     assert result.status == "holds"
-    assert {"Desk": 1, "Guest": 4} in [one["sizes"] for one in result.data["instances"]]
+    assert max(one["sizes"]["Guest"] for one in result.data["instances"]) >= 4
 
 
 @pytest.mark.regression(only=["guard"])

@@ -123,8 +123,6 @@ def test_a_branch_is_not_called_unreached_if_the_search_for_it_was_stopped(tmp_p
     monkeypatch.setattr(instances, "note_branches", stopped)
     text = SWAP.replace("if v = version", "if v <= version").replace("W:", "W single:")
     result = verified(text, tmp_path)
-    assert result.ok
+    assert result.status == "unknown"
     assert "was never" not in result.text
-    assert (
-        "it is not known whether the verdict covers each outcome of `v <= version`" in result.text
-    )
+    assert "out of time in the search for the branches" in result.text

@@ -73,12 +73,12 @@ def beginning(model: Model, trace: Trace, shown: Sequence[Shown]) -> Trace:
     """Return the part of an execution that the first steps of its report stand for.
 
     A report joins a call with its outcome, although other steps may lie between. These are left
-    out, unless the rest cannot happen without them.
+    out or come later, as in the report, unless the rest cannot happen in that order.
     """
-    indices = sorted(index for step in shown for index in step.steps)
+    indices = [index for step in shown for index in step.steps]
     end = max(indices, default=-1) + 1
     part = Trace(trace.states[: end + 1], trace.steps[:end])
-    if len(indices) < end:
+    if indices != [*range(end)]:
         part = replay(model, trace.states[0], [trace.steps[index] for index in indices]) or part
     return structs.replace(trace, states=part.states, steps=part.steps)
 

@@ -20,7 +20,7 @@ values to decide the property (see `bounds`).
 Needed by tests/modelcheck/abstractions/crowded.accord.
 """
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from contextlib import suppress
 from dataclasses import replace
 from functools import partial
@@ -104,11 +104,12 @@ def decide(
     paused: dict[str, Survey] | None = None,
     probe: Probe | None = None,
     branches: Mapping[str, Branch] = {},
+    chosen: Collection[str] | None = None,
 ) -> EventualityResult:
     """Return the verdict on an `eventually`, with limits on `work` and on `states` per instance.
 
-    `paused`, `probe`, `branches`: see `Survey`. Raises `ReplayError` if the evaluator disagrees
-    with what was found.
+    `paused`, `probe`, `branches`: see `Survey`. `chosen`: the sizes that the user has given, if not
+    all. Raises `ReplayError` if the evaluator disagrees with what was found.
     """
     check = partial(
         _decide,
@@ -118,6 +119,7 @@ def decide(
         sizes=sizes,
         probe=probe,
         branches=branches,
+        growing=() if chosen is None else sizes.keys() - {*chosen},
     )
     first, omitted = check(model, work, paused=paused)
     enlarged = model
@@ -145,6 +147,7 @@ def _decide(
     paused: dict[str, Survey] | None,
     probe: Probe | None,
     branches: Mapping[str, Branch],
+    growing: Collection[str],
 ) -> tuple[EventualityResult, tuple[int, ...]]:
     """Return a result, and the integers for lack of which its counterexample was not confirmed."""
     plain = untimed(model, observed_terms(model, eventuality), armed=False)
@@ -159,6 +162,7 @@ def _decide(
         survey.rates = None if model.clocks is None else model.clocks.rates
         survey.probe = probe
         survey.branches = branches
+        survey.growing = growing
         if paused is not None:
             survey.paused = paused
         return survey.cached(cache, eventuality)
@@ -323,7 +327,7 @@ class _LeadsTo(Survey):
 
     def _widened(self, scope: Scope, sorts: Iterable[Sort], further: int = 0) -> Scope:
         """Return the scope with `further` values for each owner; by default, enough for a shift."""
-        for sort in (sort for sort in sorts if sort.name not in self.sizes):
+        for sort in (sort for sort in sorts if not self.is_fixed(sort.name)):
             owner = self.model.owners.get(sort)
             owners = 1 if owner is None else scope.size(owner.result.name)
             size = 1 + further * owners if further else 3 + 2 * owners

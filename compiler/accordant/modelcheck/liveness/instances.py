@@ -150,6 +150,7 @@ class Survey:
     them. `probe`: the search from deep states, if one is wanted. `ran`: the handlers that have run
     in each instance.
     `branches`: a pass also lists those of them that have run in an instance that decides it.
+    `growing`: those of the `sizes` that are only the least, since the user has not chosen them.
     `doubt`: the verdict in place of a pass, if `check` has seen a state that may violate the claim.
     """
 
@@ -168,6 +169,7 @@ class Survey:
     probe: Prober | None = None
     ran: dict[Scope, set[str]] = field(default_factory=dict)
     branches: Mapping[str, Branch] = field(default_factory=dict)
+    growing: Collection[str] = ()
     doubt: Unknown | None = None
     _large: bool = False
     _joins: bool = True
@@ -193,6 +195,10 @@ class Survey:
     def conclude(self) -> Reachable | Unknown | None:
         """Return what overrides "holds" once all instances are checked, if anything."""
         raise NotImplementedError
+
+    def is_fixed(self, name: str) -> bool:
+        """Whether a size must not grow."""
+        return name in self.sizes and name not in self.growing
 
     def prepared(self, start: Structure) -> Structure:
         """Return an initial state with the rigid symbols that `asked` adds to the model."""
@@ -265,6 +271,7 @@ class Survey:
         plan = tuple((n, s.sizes, s.parameters, s.integers(self.model)) for n, s in self.plan())
         question += (
             self.rates,
+            sorted(self.growing),
             self.probe and (self.probe.seed, sorted(self.probe.needs.items())),
             tuple(sensors(self.model, self.model.actions, self.branches, self.branches)),
         )

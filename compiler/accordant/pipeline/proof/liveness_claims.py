@@ -237,7 +237,9 @@ class Liveness:
         """Model check a claim with so much work, and look for other counterexamples."""
         from accordant.modelcheck.liveness.eventually import decide
 
-        check = partial(decide, paused=self._induction.findings.paused)
+        check = partial(
+            decide, paused=self._induction.findings.paused, chosen=dict(self._options.sizes)
+        )
         checked = concrete.around(partial(self._checked, claim, check, work))
         if isinstance(checked.verdict, Unknown) and not (self._is_brief or self._options.sizes):
             return refutation(self._model, claim, work) or checked

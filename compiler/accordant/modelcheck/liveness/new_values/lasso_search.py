@@ -113,6 +113,9 @@ class Network(Protocol):
     def initial_states(self, scope: Scope) -> Sequence[Structure] | None:
         """Return the initial states of an instance; None if they cannot all be listed."""
 
+    def is_fixed(self, name: str) -> bool:
+        """Whether a size must not grow."""
+
     def adds_values(self, sort: Sort) -> bool:
         """Whether an instance gets further values of a sort, beyond its size."""
 
@@ -185,7 +188,7 @@ def _check_counted(network: Network, cluster: _Cluster, findings: Findings) -> N
     for sort in (sort for sort in sorts if sort.name not in findings.searched):
         size = cluster.greatest_size(sort)
         wanted = network.sizes[REQUESTS] + (1 if sort in model.orders else 0)
-        if wanted > size and sort.name not in network.sizes:
+        if wanted > size and not network.is_fixed(sort.name):
             found = network.scope(cluster.smallest.resized(sort.name, wanted), needed=False)
             if isinstance(found, Reachable | Unknown):
                 findings.verdict = found
@@ -337,7 +340,7 @@ class _Pass:
         for family in self._families:
             name = family.sort.name
             wanted = family in self.targets or not family.given
-            if not wanted or name in network.sizes or network.adds_values(family.sort):
+            if not wanted or network.is_fixed(name) or network.adds_values(family.sort):
                 continue
             held = max(holders(asked, family), greatest_count(asked, family)) if roomy else 0
             size = size_for(model, self._claim, family, scope, held)
