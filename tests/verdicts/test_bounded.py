@@ -5,7 +5,7 @@ from pathlib import Path
 import accordant
 import pytest
 from accordant.modelcheck.code_parts import branches
-from accordant.modelcheck.influence import influence_on
+from accordant.modelcheck.influence import influence_on, variables_in
 from accordant.modelcheck.instances.enumeration import small_instances
 from accordant.modelcheck.instances.thresholds import beyond_thresholds
 from accordant.pipeline.proof import exercised
@@ -297,3 +297,66 @@ def test_an_assertion_in_another_handler_of_the_node_counts_too(tmp_path):
     text = without_amounts(batch("open")).replace("role Worker", "request Count\nrole Worker")
     text = text.replace("eventually", "    on request Count: assert size(open) <= 200\neventually")
     assert claim_of(verified(tmp_path, text, only=["settled"]))["cause"] == "may_raise"
+
+
+HALL = """protocol Hall
+opaque Guest
+enum Plan: Trial, Paid
+function most(plan: Plan): int = 1 if plan = Trial else 40
+service Hall:
+    seated: set Guest
+    queue: list Guest
+    plan: Plan = Trial
+    owed: int
+    marks: set int = {{40}}
+    limit: option int = some 40
+    function has(n: int): bool = size(seated) >= n
+    public operation upgrade(): plan := Paid
+    public operation book(guest: Guest):
+        if not has(1) or plan = Paid: seated += guest
+    public operation leave(guest: Guest):
+        {code}
+possible p: Hall.seated = {{}} and Hall.owed = 0 and Hall.queue = []
+"""
+
+
+@pytest.mark.regression
+@pytest.mark.parametrize(
+    ("code", "condition", "limit"),
+    [
+        ("queue := (queue + [guest])[:40]", "(queue + [guest])[:40]", 40),
+        ("owed := min(owed + 1, 40)", "min(owed + 1, 40)", 40),
+        ("owed := 1 if size(seated) in marks else 0", "size(seated) in marks", None),
+        ("owed := 1 if limit = some size(seated) else 0", "limit = some size(seated)", None),
+        ("if not has(40): seated -= guest", "size(seated) >= n", 40),
+        ("if size(seated) <= most(plan): seated -= guest", "size(seated) <= most(plan)", 40),
+    ],
+    ids=["slice", "min", "set", "option", "function", "conditional"],
+)
+def test_a_limit_is_watched_however_it_is_spelled(code, condition, limit):
+    model = model_of(HALL.format(code=code))
+    (claim,) = model.possibilities
+    found = branches(model, influence_on(model, claim), claim).values()
+    own = [one for one in found if one.span.text == condition and one.tests]
+    assert [one for one in own if limit is None or limit in one.limits]
+
+
+@pytest.mark.regression
+@pytest.mark.parametrize(
+    "claim", ["size(Desk.seated) <= Desk.most", "forall n: int: output Seat(n) implies n != 70"]
+)
+def test_a_conclusion_with_a_limit_must_be_seen_to_fail_or_be_proved(claim):
+    text = SEATS.replace("role", "output Seat(n: int)\nrole").partition("    on request")[0]
+    model = model_of(
+        f"{text}    most: int = 70\n    on request Book(guest):\n        seated += guest\n"
+        f"        output Seat(size(seated))\nsafety fits: {claim}\n"
+    )
+    (branch,) = branches(model, influence_on(model, "safety"), "safety").values()
+    assert variables_in(test.formula for test in branch.tests)
+
+
+def test_small_parameters_are_tried_together():
+    model = model_of(
+        "protocol P\nparameter a: a <= 3\nparameter b: b <= 3\nrole N:\n    x: int = a + b\n"
+    )
+    assert len({scope.parameters for needed, scope in small_instances(model) if needed}) == 16

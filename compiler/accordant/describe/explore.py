@@ -138,5 +138,6 @@ def unchecked(model: Model, path: str, found: Exploration, is_sized: bool = Fals
                 f"{run('explore', *size_option(model, scope))}"
             )
     if (doubt := found.doubt) is not None:
-        return doubt.reason + f"; {run('explore', *doubt.options)}" * bool(doubt.options)
+        sized = f"{run('explore', *doubt.options)}, or " if doubt.options else ""
+        return f"{doubt.reason}; {sized}{run('verify')}"
     return "" if is_sized else _never_ran(model, path, found)

@@ -1,5 +1,6 @@
 """Handlers and branches that a check has not run, in words."""
 
+import re
 from collections.abc import Collection, Sequence
 from typing import Final
 
@@ -14,6 +15,7 @@ _NEVER: Final = {
     Outcome.TRUE: "was never true",
     Outcome.FALSE: "was never false",
     Outcome.REFUSES: "was never false",
+    Outcome.CUTS: "never reached its bounds",
 }
 _NEVER_IN_LOOPS: Final = _NEVER | {
     Outcome.TRUE: "never had a further element",
@@ -47,9 +49,13 @@ def branch_list(unrun: Sequence[Branch], every: Collection[Branch]) -> str:
         callers = {other.caller for other in every if other.span == span}
         where = f", in {branch.caller}" if branch.caller and len(callers) > 1 else ""
         part = f"comparison {branch.part} of " if branch.part else ""
+        numbers = sorted(one for one in branch.limits if isinstance(one, int))
+        if numbers and any(one.span == span and one.limits != branch.limits for one in every):
+            where += f", with {', '.join(map(str, numbers))}"
         subject = f"{part}`{span.text}` (line {span.line}{where})"
         never = _NEVER_IN_LOOPS if _is_of_loop(span) else _NEVER
-        words[subject] = "was never reached" if subject in words else never[branch.outcome]
+        said = "always chose the same value" if _is_extreme(span) else never[branch.outcome]
+        words[subject] = said if words.get(subject, said) == said else "was never reached"
     return ", ".join(f"{subject} {never}" for subject, never in words.items())
 
 
@@ -57,6 +63,10 @@ def _is_inside(part: Span, whole: Span) -> bool:
     begins = (whole.line, whole.column) <= (part.line, part.column)
     ends = (part.end_line, part.end_column) <= (whole.end_line, whole.end_column)
     return part.source == whole.source and begins and ends
+
+
+def _is_extreme(span: Span) -> bool:
+    return re.fullmatch(r"(min|max|abs)\(.*\)", span.text) is not None
 
 
 def _is_of_loop(span: Span) -> bool:

@@ -272,7 +272,10 @@ class Branch(Placed, frozen=True):
 
 
 type Compared = tuple[tuple[Term, Span], ...]
-"""The tests of integers, ordered values and quorums in some code or claim, with their places."""
+"""The tests of integers, ordered values and quorums in some code or claim, with their places.
+
+A slice is listed too, since it tests its bounds.
+"""
 
 
 class Action(Placed, frozen=True):

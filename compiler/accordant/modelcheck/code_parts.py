@@ -7,7 +7,8 @@ is enabled wherever generated code would run that part. Graphs, searches and pro
 sensors.
 """
 
-from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence, Set
+from collections import defaultdict
+from collections.abc import Collection, Hashable, Iterable, Iterator, Mapping, Sequence, Set
 from enum import Enum, auto
 from typing import NamedTuple
 
@@ -18,6 +19,8 @@ from accordant.finite.domains.clock_taint import timed_parameters, timed_symbols
 from accordant.finite.domains.collections import computed_sorts
 from accordant.finite.steps.priority import event_fields, refused
 from accordant.model.formulas.forms import numbered, rename
+from accordant.model.formulas.operations import length
+from accordant.model.formulas.substitute import bound_variables
 from accordant.model.system import (
     Action,
     Assertion,
@@ -29,18 +32,24 @@ from accordant.model.system import (
     Started,
 )
 from accordant.model.term import (
+    BOOL,
     FALSE,
     INT,
+    ONE,
     TRUE,
     And,
     Implies,
     Not,
+    Number,
     Or,
     Quantified,
     Sort,
+    Sum,
     Symbol,
     Term,
     Var,
+    at_most,
+    children,
     conjunction,
     conjuncts,
     disjunction,
@@ -62,6 +71,7 @@ class Outcome(Enum):
     TRUE = auto()
     FALSE = auto()
     REFUSES = auto()
+    CUTS = auto()  # a slice has some of a list's elements, but not all
 
 
 class _Test(NamedTuple):
@@ -82,7 +92,8 @@ class Branch(NamedTuple):
 
     A procedure's branch counts for each `caller` by itself. The steps of tasks have no such name,
     since they are full of copies of one `if`. Derived models lose track of comparisons, so the
-    branch of one has its `tests` with it. For `part`, see `Occurrence`.
+    branch of one has its `tests` with it. For `part`, see `Occurrence`. It counts by itself for
+    each of its `limits`, as when a function is called with 1 and with 40.
     """
 
     span: Span
@@ -90,6 +101,7 @@ class Branch(NamedTuple):
     role: str
     caller: str = ""
     part: int = 0
+    limits: frozenset[Hashable] = frozenset()
     tests: tuple[_Test, ...] = ()
 
 
@@ -105,20 +117,24 @@ class _Way(NamedTuple):
 def branches(model: Model, influence: Influence, claim: Subject = None) -> dict[str, Branch]:
     """Return the branches that may affect a claim, under names that have no line numbers."""
     written: dict[Branch, None] = {}
-    compared: dict[Branch, dict[_Test, None]] = {}
+    found = [*_compared_by(model, claim)]
     for action in (one for one in model.actions if one.name in influence.actions):
         for way in _ways(model, action):
             if variables_in(action.unfolded(way.test)) <= influence.symbols:
                 written[way.branch] = None
-        for branch, test in _compared_in(model, action, influence.symbols, claim == "safety"):
-            compared.setdefault(branch, {})[test] = None
-    for branch, test in _compared_by(model, claim):
+        found += _compared_in(model, action, influence.symbols, claim == "safety")
+    compared: dict[Branch, dict[_Test, None]] = {}
+    for branch, test in found:
         compared.setdefault(branch, {})[test] = None
+    limits = defaultdict[Hashable, set[Hashable]](set)
+    for one in compared:
+        limits[one.span, one.role, one.caller].add((one.part, one.limits))
     places = {(one.span, one.role, one.caller) for one in written}
+    repeated = {place for place in places if len(limits[place]) == 1}
     others = (
         branch._replace(tests=tuple(tests))
         for branch, tests in compared.items()
-        if branch.part or (branch.span, branch.role, branch.caller) not in places
+        if (branch.span, branch.role, branch.caller) not in repeated
     )
     return {f"branch {n}": branch for n, branch in enumerate((*written, *others))}
 
@@ -158,17 +174,18 @@ def _compared_in(
     readings = timed_parameters(action, timed)
     seen: set[Term] = set()
     for within, occurrences in sources:
-        for one in occurrences:
+        for one in (case for whole in occurrences for case in whole.cases()):
             read = action.unfolded(one.formula)
             is_timed = any(
                 symbols_of(term) & timed or free_variables(term) & readings for term in read
             )
             # The same comparison recurs in every update under it.
-            key = rename(forall(one.rounds, one.formula), numbered("~"), {})
+            key = rename(forall(one.rounds, _tested(one.formula)), numbered("~"), {})
             if not is_timed and key not in seen and variables_in(read) <= mattering:
                 seen.add(key)
-                for outcome, test in _outcomes(model, one):
-                    branch = Branch(one.span, outcome, *_place(model, action), one.part)
+                limits = _limits(model, read)
+                for outcome, test in _outcomes(model, one, bool(limits)):
+                    branch = Branch(one.span, outcome, *_place(model, action), one.part, limits)
                     yield branch, _Test(handler_name(action), test, one.rounds, within)
 
 
@@ -183,24 +200,57 @@ def _compared_by(model: Model, claim: Subject) -> Iterator[tuple[Branch, _Test]]
             found += finder.occurrences(term, claim.variables)
     for own in model.properties if claim == "safety" else ():
         found += Finder(own.compared).occurrences(own.formula, claimed=True)
-    for one in found:
+    for one in (case for whole in found for case in whole.cases()):
         if symbols_of(one.formula).isdisjoint(timed_symbols(model)):
-            for outcome, test in _outcomes(model, one):
-                yield Branch(one.span, outcome, "", part=one.part), _Test(None, test, one.rounds)
+            limits = _limits(model, [one.formula])
+            for outcome, test in _outcomes(model, one, bool(limits)):
+                branch = Branch(one.span, outcome, "", part=one.part, limits=limits)
+                yield branch, _Test(None, test, one.rounds)
 
 
-def _outcomes(model: Model, occurrence: Occurrence) -> Iterator[tuple[Outcome, Term]]:
+def _limits(model: Model, terms: Sequence[Term]) -> frozenset[Hashable]:
+    """Return the numbers above 1 in a comparison, and the integers there that no step changes.
+
+    A counter's literal, a quorum and some sizes have a quantifier for each value instead.
+    """
+    changed = {symbol for action in model.actions for symbol in action.changed}
+    parts = [part for term in terms for part in subterms(term)]
+    numbers = (one.value for one in parts if isinstance(one, Number) and abs(one.value) > 1)
+    fixed = (s for t in terms for s in symbols_of(t) - changed if INT in (*s.arguments, s.result))
+    atom = terms[0].operand if isinstance(terms[0], Not) else terms[0]
+    count = len(bound_variables(atom)) if isinstance(atom, Quantified) else 0
+    return frozenset((*numbers, *fixed, *[("values", count)] * (count > 1)))
+
+
+def _tested(term: Term) -> Term:
+    """Return a comparison, or for a slice, that it `CUTS`."""
+    if term.sort == BOOL:
+        return term
+    kept, whole = length(term), length(children(term)[0])
+    return conjunction((at_most(ONE, kept), negation(at_most(whole, kept))))
+
+
+def _outcomes(model: Model, one: Occurrence, has_limits: bool) -> Iterator[tuple[Outcome, Term]]:
     """Yield the outcomes that a check has to see.
 
-    No check that passes sees a safety claim's conclusion fail. But one with a threshold may hold
-    only because the instance is too small for it, so it has to fail where its premises do not hold.
+    No check that passes sees a safety claim's conclusion fail. But one with a limit or a sum may
+    hold only because the instance is too small for it. So it has to fail where its premises do not
+    hold, or else be proved.
     """
-    outcomes = [True, False]
-    if occurrence.claimed is not None:
-        outcomes = [not occurrence.claimed] * occurrence.has_threshold
-        occurrence = occurrence._replace(reached=TRUE)
-    for outcome in outcomes:
-        if (test := occurrence.test(outcome, computed_sorts(model))) is not None:
+    computed = computed_sorts(model)
+    if one.formula.sort != BOOL:
+        cutting = one._replace(formula=_tested(one.formula)).test(True, computed)
+        yield from [(Outcome.CUTS, cutting)] if has_limits and cutting is not None else []
+        return
+    for outcome in (True, False):
+        test = one.test(outcome, computed)
+        if one.claimed is not None:
+            has_sum = any(isinstance(part, Sum) for part in subterms(one.formula))
+            # Where only the premises read the state, the conclusion alone always can fail.
+            alone = one._replace(reached=TRUE) if variables_in([one.formula]) else one
+            is_due = outcome != one.claimed and (has_limits or has_sum)
+            test = (alone.test(outcome, computed) or test) if is_due else None
+        if test is not None:
             yield Outcome.TRUE if outcome else Outcome.FALSE, test
 
 

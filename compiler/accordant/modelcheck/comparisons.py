@@ -17,11 +17,14 @@ from accordant.model.system import Compared
 from accordant.model.term import (
     INT,
     And,
+    AtMost,
+    Equal,
     Implies,
     Ite,
     Join,
     Not,
     Number,
+    Operation,
     Or,
     Quantified,
     Sort,
@@ -53,11 +56,19 @@ class Occurrence(NamedTuple):
     rounds: tuple[Var, ...]
     claimed: bool | None = None
 
-    @property
-    def has_threshold(self) -> bool:
-        """Whether it needs some number of values or steps to change, as `size(s) <= 4` does."""
-        is_counting = len(bound_variables(self.formula)) > 1
-        return is_counting or any(abs(one.value) > 1 for one in _numbers(self.formula))
+    def cases(self) -> Iterator[Occurrence]:
+        """Yield it once for each value that a conditional operand can have, such as a limit."""
+        atom = self.formula.operand if isinstance(self.formula, Not) else self.formula
+        choice = next((one for one in children(atom) if isinstance(one, Ite)), None)
+        if choice is None or not isinstance(atom, AtMost | Equal):
+            yield self
+            return
+        arms = (choice.condition, choice.then), (negation(choice.condition), choice.otherwise)
+        for condition, arm in arms:
+            own = type(atom)(*(arm if one is choice else one for one in (atom.left, atom.right)))
+            formula = own if atom is self.formula else negation(own)
+            reached = conjunction((self.reached, condition))
+            yield from self._replace(formula=formula, reached=reached).cases()
 
     def test(self, outcome: bool, computed: Set[Sort]) -> Term | None:
         """Return when it has an outcome; None if that would range over all integers or lists."""
@@ -128,7 +139,7 @@ class Finder:
         # A term may have taken the place of a bound integer, as of `n` in `{n in s where n > 9}`.
         for atom, place in self._open:
             pairs = zip(_sides(atom), sides, strict=False)
-            if type(atom) is type(term) and all(own <= other for own, other in pairs):
+            if _kind(atom) == _kind(term) and all(own <= other for own, other in pairs):
                 return place
         return None
 
@@ -142,8 +153,12 @@ def _limits(term: Term) -> Hashable:
     return _numbers(term), len(bound_variables(term)) if isinstance(term, Quantified) else 0
 
 
+def _kind(term: Term) -> Hashable:
+    return term.operator if isinstance(term, Operation) else type(term)
+
+
 def _shape(term: Term) -> Hashable:
-    return type(term), _sides(term), _limits(term)
+    return _kind(term), _sides(term), _limits(term)
 
 
 def _claimed(term: Term, child: Term, value: bool) -> bool | None:

@@ -82,7 +82,8 @@ def lower_data(scope: Context, node: Data) -> SymbolicValue:
             whole = scope.term(node.list)
             start = ZERO if node.start is None else _bound(scope, whole, node.start)
             stop = length(whole) if node.stop is None else _bound(scope, whole, node.stop)
-            return scope.shared(Scalar(sliced(whole, start, stop)), "slice")
+            scope.compared.setdefault(part := sliced(whole, start, stop), node.span)
+            return scope.shared(Scalar(part), "slice")
         case checked.Interval(type=types.SetType(element=types.OrderedType() as counter)):
             first, beyond = scope.value(node.start), scope.value(node.stop)
             return SetValue(

@@ -132,6 +132,7 @@ class Context(ABC):
     """
 
     def __init__(self, storage: Storage, names: Names) -> None:
+        self.compared: dict[Term, Span] = {}  # see `system.Compared`
         self.storage = storage
         self.shapes = storage.shapes
         self.names = names

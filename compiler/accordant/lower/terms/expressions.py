@@ -104,7 +104,6 @@ class Scope(Context):
         self.before: Mapping[tuple[str, str], SymbolicValue] = {} if before is None else before
         self.records: list[Recorded] = []
         self.timings: list[Effect] = []  # what the step has done to timers so far
-        self.compared: dict[Term, Span] = {}  # see `system.Compared`
         self._positive = True  # the polarity; it only chooses between equivalent forms
 
     # --- terms ---------------------------------------------------------------------------
@@ -211,7 +210,8 @@ class Scope(Context):
             case checked.Extremum(kind=kind):
                 one, other = self.value(expression.left), self.value(expression.right)
                 low, high = (one, other) if kind == "max" else (other, one)
-                return self.shared(values.choose(self.precedes(low, high), other, one), kind)
+                is_less = self._noted(self.precedes(low, high), expression.span, is_whole=True)
+                return self.shared(values.choose(is_less, other, one), kind)
             case checked.Size(set=container):
                 return Scalar(self._size(container))
             case checked.Sum(ranges=ranges):
@@ -314,13 +314,14 @@ class Scope(Context):
     def _noted(self, test: Term, span: Span, is_whole: bool = False) -> Term:
         """Return a test, and list it as a comparison; or else its parts that compare numbers.
 
-        Other values are padded with 0, so only greater numbers are taken to be the user's.
+        Other values are padded with 0, so of several numbers only greater ones count as the user's.
         """
-        if is_whole:
-            parts = [part for part in conjuncts(test) if not isinstance(part, Truth)]
-        else:
+        parts = [part for part in conjuncts(test) if not isinstance(part, Truth)]
+        if not is_whole:
+            own = [part for part in parts if any(one.sort == INT for one in subterms(part))]
             atoms = (part for part in subterms(test) if isinstance(part, AtMost | Equal))
             parts = [atom for atom in atoms if any(map(_is_threshold, children(atom)))]
+            parts = parts or own * (len(own) == 1)
         for part in parts:
             self.compared.setdefault(part, span)
         return test

@@ -10,6 +10,7 @@ from collections import Counter
 from collections.abc import Hashable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import combinations, islice, product
+from math import prod
 from typing import NamedTuple, assert_never
 
 from accordant.finite.domains.clock_taint import has_ticks
@@ -60,6 +61,9 @@ _DRAWS = 2
 
 _FEW = 11
 """A parameter with at most so many allowed values, like those from 0 to 10, takes all of them."""
+
+_COMBINATIONS = 40
+"""The most combinations of their values."""
 
 _MANY = 200
 """More nodes, and a greater value of a parameter, than any instance has."""
@@ -392,8 +396,9 @@ def varied(
     """Return the scopes of `with_parameters`, and more for the parameters that are not `given`.
 
     Those that count integers or values take their two least values in all combinations; such scopes
-    are *basic*, and map to true. One at a time, each also takes its other values if it has only a
-    few, which is basic too. Otherwise it takes its third, and those at and above the `thresholds`.
+    are *basic*, and map to true. So are those with each value of a parameter that has only a few:
+    in all combinations, or else one at a time and all the greatest together. Any other parameter
+    also takes its third value, and those at and above the `thresholds`.
     """
     found = dict.fromkeys(with_parameters(model, sizes, given=given), True)
     names = sorted(_own_parameters(model) - given.keys()) if found else []
@@ -401,17 +406,21 @@ def varied(
     def scopes(values: Mapping[str, int]) -> list[Scope]:
         return list(with_parameters(model, sizes, given={**given, **values}))
 
-    least, further = list[list[int]](), list[Scope]()
+    least, every, further = list[list[int]](), list[list[int]](), list[Scope]()
     for name in names:
         low = min(dict(scope.parameters)[name] for scope in found)
         allowed = [*islice((n for n in range(low, low + _GREATEST) if scopes({name: n})), _FEW + 1)]
         least.append(allowed[:2])
+        every.append(allowed if len(allowed) <= _FEW else allowed[:2])
         if len(allowed) <= _FEW:
             found |= {scopes({name: value})[-1]: True for value in allowed}
         near = sorted({n + d for n in thresholds(model) for d in (0, 1) if n + d > low})
         for value in (*allowed[:3], *near[:_LITERALS]):
             further += scopes({name: value})[-1:]
-    for row in product(*least) if names else ():
+    rows = [*product(*least), tuple(values[-1] for values in every)]
+    if prod(map(len, every)) <= _COMBINATIONS:
+        rows += product(*every)
+    for row in rows if names else ():
         found |= dict.fromkeys(scopes(dict(zip(names, row, strict=True))), True)
     return found | {scope: False for scope in further if scope not in found}
 

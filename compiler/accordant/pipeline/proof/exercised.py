@@ -37,6 +37,9 @@ type Check = Callable[[Mapping[str, int], Sequence[int], float], _Verdict]
 _AFTER_UNKNOWN: Final = 10.0
 """Once the instance for a branch was too large, the others get so much work each."""
 
+_HOPELESS: Final = 20
+"""With more values of a type, no limit on states is likely to be enough."""
+
 _LEAST_BUDGETS: Final = {REQUESTS: 2, CRASHES: 1}
 """Every check with a budget has at least this one."""
 
@@ -110,6 +113,9 @@ def exercised(
         is_limited = again.out_of_time or again.cause is Cause.STATES
         cause = again.cause if again.is_at_limit else Cause.HANDLER_NOT_RUN
         smaller = () if is_limited else verdict.largest
+        if again.cause is Cause.STATES and any(n > _HOPELESS for s in scopes for _, n in s.sizes):
+            reason = f"{reason}; make the limit a `parameter`, or prove the claim"
+            return Unknown(reason, held=verdict, smaller=verdict.largest, cause=cause)
         return Unknown(
             reason, again.options or options, again.out_of_time, verdict, smaller, cause=cause
         )
@@ -147,7 +153,7 @@ def _run_all(code: UnrunCode, larger: _LargerInstances, seed: int) -> None:
 
     larger.dead |= code.unreachable(unknown(code.handlers))
     larger.add(code.solved(unknown(code.handlers)))
-    larger.check(larger.unrun(code.handlers))
+    larger.check([larger.needs[n] for n in larger.unrun(code.handlers) if n in larger.needs])
     if larger.found is not None or not larger.unrun(code.branches):
         return
     # A handler may wait for a branch, like one for a message that is only sent there.
@@ -162,8 +168,7 @@ def _run_all(code: UnrunCode, larger: _LargerInstances, seed: int) -> None:
         larger.dead |= set() if larger.found else code.unreachable(unknown(parts))
     if larger.found is None:
         # The solver has smaller integers than the search, and finds the exact ones.
-        larger.add(solved := code.solved(larger.unrun(code.branches)))
-        larger.check_each(solved)
+        larger.check_each(code.solved(larger.unrun(code.branches)))
 
 
 class _LargerInstances:
@@ -190,18 +195,19 @@ class _LargerInstances:
         return [name for name in names if name not in self.verdict.ran and name not in self.dead]
 
     def add(self, needs: Mapping[str, Need], *, are_reached: bool = False) -> None:
-        """Note the instances of further parts."""
-        self.needs |= {name: _within_budgets(need, self.verdict) for name, need in needs.items()}
+        """Note the instances of further parts. That of an execution is the one to advise."""
+        self.needs = {
+            n: _within_budgets(need, self.verdict) for n, need in needs.items()
+        } | self.needs
         self.reached.update(needs if are_reached else ())
 
     def allows(self, scope: Scope) -> bool:
         """Whether the sizes that the user has given are at least those of an instance."""
         return scope.is_within(Scope(tuple(self._given.items())))
 
-    def check(self, names: Iterable[str], work: float = inf) -> None:
+    def check(self, wanted: Iterable[Need], work: float = inf) -> None:
         """Check the instance with all that some parts need."""
-        known = (self.needs[name] for name in names if name in self.needs)
-        needs = [need for need in known if self.allows(need.scope)]
+        needs = [_within_budgets(need, self.verdict) for need in wanted if self.allows(need.scope)]
         scope = covering(need.scope for need in needs) if needs else Scope(())
         sizes = {**dict((*scope.sizes, *scope.parameters)), **self._given}
         integers = sorted({value for need in needs for value in need.integers})
@@ -216,11 +222,12 @@ class _LargerInstances:
             case Unknown() as unknown:
                 self.unknown = self.unknown or unknown
 
-    def check_each(self, names: Iterable[str]) -> None:
+    def check_each(self, needs: Mapping[str, Need]) -> None:
         """Check an instance for each of some parts, the smallest first."""
-        for name in sorted(names, key=lambda name: self.needs[name].scope.total):
+        self.add(needs)
+        for name in sorted(needs, key=lambda name: needs[name].scope.total):
             if self.found is None and self.unrun([name]):
-                self.check([name], inf if self.unknown is None else _AFTER_UNKNOWN)
+                self.check([needs[name]], inf if self.unknown is None else _AFTER_UNKNOWN)
 
 
 def unexercised(verdict: _Verdict) -> _Verdict:
