@@ -124,7 +124,7 @@ def booking(rows: int) -> Iterator[tuple[str, Sides]]:
     cents = {"price": Converted("price", places=2), "down_payment": Converted("down", places=2)}
     paid = {"amount_to_pay": Converted("amount_to_pay", places=2)}
     tables = support.unchecked(
-        offers=Rows(service, value=cents),
+        offers=Rows(service, value=cents, others_may=["insert"]),
         requests=Rows(request),
         booked=Rows(appointment, key="request", value=paid),
     )
