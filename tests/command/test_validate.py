@@ -360,10 +360,12 @@ def test_a_miscompiled_module_is_not_written(monkeypatch):
 
     monkeypatch.setattr(building, "emit", wrong)
     Path("twin.accord").write_text(ONCE)
-    result = run("build", "once.accord", "twin.accord")
+    Path("false.accord").write_text(ONCE + "safety never: false\n")
+    result = run("build", "once.accord", "twin.accord", "false.accord")
     assert (result.code, MODULE.exists(), Path("generated/twin.py").exists()) == (70, False, False)
     assert "compiler bug" in result.err
-    assert "`accordant build --unproved` still writes the module" in result.err
+    assert "`never` is refuted" in result.err
+    assert "--unproved" not in result.out + result.err
     assert run("build", "--unproved", "once.accord").code == 0
     place = re.search(rf"generated/once.py:\d+: {HANDLER}: differs", result.err)[0]
     assert place in run("validate", MODULE).out

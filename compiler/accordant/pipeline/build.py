@@ -105,7 +105,8 @@ def build(paths: Sequence[Path], given: BuildSettings, call: Call) -> list[Build
         run = SpecRun(targets[path], settings, call)
         results.append(_report(run, path, module, proofs.get(path), status))
     if wrong:
-        call.warn(Warnings.of(tuple(refused.values())))
+        # Their help offers a build without validation, which would write the wrong module too.
+        call.warn(Warnings.of([replace(one, help=None) for one in refused.values()]))
         raise InternalError("\n".join(wrong))
     if refused:
         raise SpecError(tuple(refused.values()))

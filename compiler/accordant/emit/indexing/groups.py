@@ -42,7 +42,7 @@ def group_searches(node: Node) -> Iterator[Search]:
 def _ranges(node: Node) -> Iterator[tuple[checked.Range, Expression | None, Set[int], _Place]]:
     """Yield each range, a condition without which an element has no effect, and how to replace it.
 
-    That condition may mention the names of inner ranges, whose numbers come third.
+    That condition may mention the names of inner ranges and patterns, whose numbers come third.
     """
     match node:
         case checked.QuantifiedIn():
@@ -57,7 +57,7 @@ def _ranges(node: Node) -> Iterator[tuple[checked.Range, Expression | None, Set[
             named = dict(terms.bound(pattern, checked.Local(whole, node.span)))
             acts = walk.substituted(_acts(node.body, node), named)
             each = checked.Range(whole, None, node.domain)
-            yield each, acts, set(), lambda rows: replace(node, domain=rows)
+            yield each, acts, _matched_in(acts), lambda rows: replace(node, domain=rows)
         case checked.MapOf(each=each):
             yield each, node.condition, set(), lambda s: replace(node, each=replace(each, domain=s))
         case checked.SetOf() | checked.Sum():
@@ -70,6 +70,11 @@ def _ranges(node: Node) -> Iterator[tuple[checked.Range, Expression | None, Set[
 
 def _bound_by(node: Expression) -> set[int]:
     return {binding.number for binding in walk.binders(node)}
+
+
+def _matched_in(condition: Expression) -> set[int]:
+    matches = (one for one in walk.everything(condition) if isinstance(one, checked.Match))
+    return {binding.number for one in matches for binding in walk.bindings(one.pattern)}
 
 
 def _with_domain(node: checked.SetOf | checked.Sum, at: int, domain: Expression) -> Expression:

@@ -129,9 +129,7 @@ class Indexes:
         scan = replace(writer, narrowed=None).text(scanned)
         arguments = f"{literal(search.kind)}, lambda: [{queries}]"
         if search.summand is not None:
-            element, summand = search.summand
-            writer.locals[element.binding.number] = "_element"
-            arguments += f", lambda _element: {writer.text(summand)}"
+            arguments += f", {_function(writer, *search.summand)}"
         find = f"self._index.find({arguments})"
         binding = checked.Binding("found", scanned.type, next(self._locals), scanned.span)
         text = f"self._index.found if self._index and {find} else {scan}"
@@ -244,6 +242,15 @@ class Indexes:
             f"            return [{entry}]",
             "        return None",
         ]
+
+
+def _function(writer: Expressions, element: checked.Binding, summand: Expression) -> str:
+    """Return a summand as a lambda, whose parameter hides none of the sums around it."""
+    name = "_element"
+    while name in writer.locals.values():
+        name += "_"
+    inside = replace(writer, locals=writer.locals | {element.number: name})
+    return f"lambda {name}: {inside.text(summand)}"
 
 
 def _method_name(number: int) -> str:

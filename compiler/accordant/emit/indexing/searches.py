@@ -73,15 +73,18 @@ class Query:
 class Search:
     """The `queries` that replace `scanned`, a part of some code or all of it.
 
-    `rebuilt` returns that code with another term in the place of `scanned`. A sum has the local
-    for an element, and its `summand`.
+    `rebuilt` returns that code with another term in the place of `scanned`. A sum has the binding
+    of an element, and its `summand`.
+
+    All indexes use the same locals for their rows, so that equal ones are kept only once. Those
+    locals must occur nowhere else: a search inside that code would take them for its own row.
     """
 
     kind: Kind
     queries: tuple[Query, ...]
     scanned: Expression
     rebuilt: Callable[[Expression], Node]
-    summand: tuple[checked.Local, Expression] | None = None
+    summand: tuple[checked.Binding, Expression] | None = None
 
     @property
     def is_kept(self) -> bool:
@@ -203,7 +206,10 @@ def _sum(node: checked.Sum, found: Selection, summand: Expression) -> Search | N
     queries = _queries(found._replace(conditions=tested))
     if not queries:
         return None
-    return Search("sum", queries, node, lambda total: total, (found.row[-1], summand))
+    element = node.ranges[0].binding
+    named = {found.row[-1].binding.number: checked.Local(element, node.span)}
+    summand = walk.substituted(summand, named)
+    return Search("sum", queries, node, lambda total: total, (element, summand))
 
 
 def _testable(found: Selection, conditions: Sequence[Expression]) -> tuple[Expression, ...]:

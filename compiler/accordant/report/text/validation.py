@@ -72,7 +72,7 @@ def miscompiled(checks: Sequence[Part], path: str) -> str:
     """Return why `build` does not write a module."""
     lines = [f"compiler bug: the code for {path} differs from the model, so it is not written"]
     lines += (line for check in checks if check.status == "differs" for line in _entry(check, path))
-    return "\n".join([*lines, "`accordant build --unproved` still writes the module."])
+    return "\n".join(lines)
 
 
 def headline(check: Part) -> str:
