@@ -7,6 +7,7 @@ which uninterpreted functions read its content.
 
 from collections.abc import Iterator
 from dataclasses import replace
+from functools import lru_cache
 from typing import Final
 
 from accordant.validation import logic
@@ -113,9 +114,9 @@ class Handles:
         self.length = Symbol(
             "length", (self.sort,), INT, lambda h: logic.at_most(ZERO, logic.apply(self.length, *h))
         )
+        is_valid = lru_cache(self._entry_is_valid)  # each column of a row asks for the same
         self.columns = tuple(
-            Symbol("at", (self.sort, *self.keys), sort, self._entry_is_valid)
-            for sort in sorts(self.entry)
+            Symbol("at", (self.sort, *self.keys), sort, is_valid) for sort in sorts(self.entry)
         )
 
     def _blank_is_empty(self, _: Row) -> Term:

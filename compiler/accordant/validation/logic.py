@@ -432,6 +432,9 @@ def choose(variables: Sequence[Term], condition: Term, extra: Term = TRUE) -> di
 def witness(variables: Sequence[Term], condition: Term) -> dict[Term, Term]:
     """Return values that satisfy a condition if any do, from its equations where possible."""
     _, condition = _partition(variables, condition)
+    # Any value will do for a flag that the condition lacks. Its cases would double the work.
+    if flags := {v: TRUE for v in variables if v.sort == BOOL and v not in condition.free}:
+        return flags | witness([v for v in variables if v not in flags], condition)
     row: dict[Term, Term] = {}
     for case in _cases(variables, condition):
         rest, (instance,) = _at(variables, case, condition)

@@ -82,6 +82,7 @@ class Bounds:
             for node in own
         }
         self._pools: dict[Symbol, list[Row]] = {}
+        self._rows: dict[tuple[logic.Sort, ...], Row] = {}
         self._done: dict[Term, Term] = {}
 
     def restrict(self, term: Term) -> Term:
@@ -110,7 +111,8 @@ class Bounds:
         symbol: Symbol = application.data
         found = TRUE
         if symbol.axiom is not None:
-            row = tuple(map(logic.fresh, symbol.arguments))
+            # The columns of a wide row share their axiom, and so its restriction.
+            row = self._rows.setdefault(symbol.arguments, tuple(map(logic.fresh, symbol.arguments)))
             found = self.restrict(symbol.axiom(row))
             found = logic.substitute(found, dict(zip(row, application.args, strict=True)))
         if symbol.name == "differs" or symbol.result not in (INT, OPAQUE):
