@@ -19,7 +19,7 @@ import sys
 import threading
 import time
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import AbstractContextManager, contextmanager
+from contextlib import AbstractContextManager, contextmanager, suppress
 from contextvars import ContextVar
 from copy import copy
 from traceback import walk_stack
@@ -32,7 +32,7 @@ from accordant_common import PACKAGES
 from accordant_common.errors import AccordantError
 from accordant_common.frames import reserve_stack
 
-from accordant.heuristics import note_lack_of_memory
+from accordant.heuristics import heuristic, note_lack_of_memory
 from accordant.memory import GAUGE, Exhausted
 
 GRACE: Final = 2.0
@@ -241,6 +241,13 @@ def optional_time() -> AbstractContextManager[Deadline]:
     It leaves most of the time to the checks that follow.
     """
     return budget(max(0.0, time_left() - GRACE) * _OPTIONAL)
+
+
+@contextmanager
+def optional_search(name: str) -> Iterator[None]:
+    """Give a `heuristic` its `optional_time`, and leave the body when that has run out."""
+    with optional_time(), heuristic(name), suppress(OutOfTime):
+        yield
 
 
 class Account:

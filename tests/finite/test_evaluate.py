@@ -4,6 +4,7 @@ from random import Random
 
 import pytest
 from accordant.finite.evaluate import TooManyIntegers, carrier, evaluate
+from accordant.finite.fast import joins, plans
 from accordant.finite.fast.compiled import compile_formula
 from accordant.finite.fast.indexes import Indexes
 from accordant.finite.operations import sliced
@@ -144,6 +145,22 @@ def test_disjuncts_are_searched_one_by_one() -> None:
     mine = Equal(Apply(OWNER, (T,)), A)
     source = compile_formula(Quantified("forall", (T,), Implies(either, mine)), (A,)).source
     assert "carriers[" not in source
+
+
+@pytest.mark.ci
+def test_gathered_disjuncts_have_the_same_solutions(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(plans, "_MAX_SPLITS", 0)
+    monkeypatch.setattr(joins, "_SPLIT_FACTOR", 1.0)
+    gathered = 0
+    for rng in map(Random, range(300)):
+        scope = parameters(rng)
+        term, structure = RandomTerms(rng).join(scope), random_structure(rng)
+        quick = compile_formula(term, scope, sizes={MODE: 2})
+        gathered += "yield" in quick.source
+        values = [rng.choice(carrier(structure, variable.sort)) for variable in scope]
+        expected = evaluate(term, structure, dict(zip(scope, values, strict=True)))
+        assert quick(structure, *values) is bool(expected)
+    assert gathered > 10
 
 
 def test_a_missing_variable_is_an_error() -> None:

@@ -18,6 +18,7 @@ from tests.compiling import compile_spec
 pytestmark = pytest.mark.skipif(compiler() is None, reason="needs a C compiler")
 
 SPECS = [*ROOT.glob("specs/*.accord"), *ROOT.glob("benchmarks/broken/*.accord")]
+SPECS.append(ROOT / "tests/specs/rows_read_after_a_loop.accord")
 VARIED = ("bank_transfer", "timed_lease", "wraft_term_falls", "price_cache", "etcd_bug")
 
 

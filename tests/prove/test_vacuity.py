@@ -1,9 +1,16 @@
 """Vacuous specs are reported, and others are not."""
 
+import threading
+from pathlib import Path
+
+import accordant
 import pytest
+from accordant import deadline
 from accordant.model.system import Axiom
 from accordant.model.term import FALSE
 from accordant.modelcheck.bug_search import Search, SearchOptions
+from accordant.modelcheck.novelty.search import NoveltySearch
+from accordant.prove import vacuity
 from accordant.prove.vacuity import Evidence, findings
 from msgspec.structs import replace
 
@@ -76,3 +83,44 @@ def test_redundant_invariants_are_handed_through() -> None:
     (finding,) = findings(model, Search(model, PATIENT), evidence, seconds=60)
     assert (finding.severity, finding.kind) == ("note", "redundant")
     assert finding.span is not None
+
+
+@pytest.mark.ci
+def test_a_guard_that_reads_many_rows_is_seen_to_hold() -> None:
+    spec = Path(__file__).parents[1] / "specs/rows_read_after_a_loop.accord"
+    result = accordant.verify(spec, jobs=1, cache=False, timeout=120)
+    assert (result.status, result.data["findings"]) == ("proved", [])
+
+
+LAMP = """protocol Lamp
+request Press
+request Repair
+role N single:
+    presses: int
+    on request Press: presses += 1
+    on request Repair when presses {guard}: presses := 0
+safety counts: N.presses >= 0
+"""
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize(("guard", "status"), [("> 1", "proved"), ("< 0", "unreachable handler")])
+def test_a_search_that_does_not_end_leaves_the_verdict_to_the_solver(
+    guard: str, status: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    calls = []
+
+    def endless(*arguments: object) -> None:
+        calls.append(arguments)
+        threading.Event().wait(60)
+        raise AssertionError("the search was not interrupted")
+
+    monkeypatch.setattr(NoveltySearch, "actions", endless)
+    monkeypatch.setattr(vacuity, "_SEARCH_SECONDS", 0.1)
+    monkeypatch.setattr(deadline, "GRACE", 0.1)
+    spec = tmp_path / "lamp.accord"
+    spec.write_text(LAMP.format(guard=guard), "utf-8")
+    result = accordant.verify(spec, jobs=1, cache=False, timeout=120)
+    assert calls
+    assert result.status == status
+    assert "out_of_time" not in {finding["kind"] for finding in result.data["findings"]}

@@ -15,7 +15,16 @@ from math import inf
 from msgspec import structs
 
 from accordant.cache import Cache, key_of
-from accordant.deadline import GRACE, Deadline, OutOfTime, allowance, budget, limited, time_left
+from accordant.deadline import (
+    GRACE,
+    Deadline,
+    OutOfTime,
+    allowance,
+    budget,
+    limited,
+    optional_search,
+    time_left,
+)
 from accordant.model.system import Action, Model, Recovered, Requested, Started, TimedOut
 from accordant.model.term import FALSE, TRUE, conjuncts, never
 from accordant.prove.obligations import Obligations, consequence, contradiction, exclusion
@@ -28,6 +37,7 @@ lazy from accordant.searches import BeyondLimits, Search
 
 _WORK = 3.0  # for executions of every action; one that is not seen by then is a note
 _WALK_WORK = 0.5  # for random executions that spare the solver the actions they take
+_SEARCH_SECONDS = 30.0  # for either search: far more than its work takes on a busy machine
 _PROOF_WORK = 5.0  # for one proof that can show an error
 _NOTE_WORK = 1.0  # for finding the invariants that follow from the other properties
 
@@ -219,12 +229,9 @@ def vacuity_of_whole(
     with budget(seconds) as limit:
         if not search.scopes:
             seen, looked = shown, ""
-        elif searched or in_brief or not proved:
-            wanted = frozenset(action.name for action in model.actions if not action.skips)
-            seen = shown | search.novelty.actions(wanted - shown - marked, _WALK_WORK)
-            looked = "random executions"
         else:
-            seen, looked = search.find_enabled(_WORK, shown | marked)
+            is_long = proved and not (searched or in_brief)
+            seen, looked = _seen(search, shown | marked, is_long=is_long)
         if not proved and limit.remaining <= 0:
             return ()  # the report fails anyway
         unseen = frozenset(a.name for a in model.actions if not a.skips) - seen - marked
@@ -265,7 +272,8 @@ def vacuity_of_part(
         wanted -= _awaits(model)
     seen = wanted & shown
     if search.scopes:
-        seen |= search.novelty.actions(wanted - seen, _WALK_WORK)
+        others = frozenset(action.name for action in model.actions) - wanted
+        seen = wanted & _seen(search, seen | others, is_long=False)[0]
     unseen = [action for action in work.model.actions if action.name in wanted - seen]
     awaits = (wanted - seen) & _awaits(model)
     unseen = [action for action in unseen if action.name not in awaits]
@@ -290,6 +298,24 @@ def vacuity_of_part(
     )
     found = findings(model, search, evidence, inf)
     return tuple(finding for finding in found if looked or finding.kind != "unseen_action")
+
+
+def _seen(search: Search, known: frozenset[str], *, is_long: bool) -> tuple[frozenset[str], str]:
+    """Return the `known` actions with those that a search finds possible, and how far it looked.
+
+    It is interrupted if it takes long without counting work, as in compiling a large guard. No
+    error is lost by that: the solver is asked about each action that is not seen.
+    """
+
+    def look() -> tuple[frozenset[str], str]:
+        if is_long:
+            return search.find_enabled(_WORK, known)
+        wanted = frozenset(action.name for action in search.model.actions if not action.skips)
+        return known | search.novelty.actions(wanted - known, _WALK_WORK), "random executions"
+
+    with optional_search("the search for enabled handlers"):
+        return limited(_SEARCH_SECONDS, look)
+    return known, ""
 
 
 def _digest(model: Model) -> str:

@@ -21,7 +21,7 @@ from accordant.finite.fast.joins import (
     Planner,
     Rows,
 )
-from accordant.finite.fast.plans import Pattern, Plan, Search
+from accordant.finite.fast.plans import Body, Pattern, Plan, Search
 from accordant.finite.operations import join, members
 from accordant.finite.structure import Structure, Value
 from accordant.model.system import Model
@@ -375,6 +375,14 @@ class Program(Plan):
         row = self._fresh("w")
         search.loop(f"for {row} in {self.constant(members)}({self.expression(whole)}):")
         return row
+
+    def _each_solution(
+        self, search: Search, inputs: Sequence[Var], row: Sequence[str], body: Body
+    ) -> None:
+        yields, self.yields = self.yields, True
+        call = self._define(inputs, body(f"yield {_target(row)}"))
+        self.yields = yields
+        search.loop(f"for {_target(row)} in {call}:")
 
     def _return_row(self, row: Sequence[Var]) -> list[str]:
         return [f"return {self._row(row)}"]

@@ -143,6 +143,11 @@ class Split:
     disjuncts: tuple[Term, ...]
 
 
+@dataclass(frozen=True, slots=True)
+class Gather(Split):
+    """Go over the solutions of all disjuncts in one loop, so that what follows is written once."""
+
+
 type Binder = Assign | Rows | Others | Members | Elements | Split
 
 
@@ -283,14 +288,41 @@ class Planner:
     ) -> Split | None:
         """Return a split that spares trying all values of many variables, or of several integers.
 
-        Each conditional write to a record nests the cases of its row one level deeper.
+        Each conditional write to a record nests the cases of its row one level deeper. Each read
+        of a row that may be missing adds two cases beside the others, which are gathered.
         """
+        found: list[tuple[int, Split]] = []
         for conjunct in conjuncts:
             integers = [v for v in unbound if v in conjunct.free and v.sort in self.computed]
             is_wide = len(integers) > 1 or self._combinations(conjunct, unbound) > _SPLIT_FACTOR
             if is_wide and isinstance(conjunct.term, Or):
-                return Split(conjunct, conjunct.term.operands)
-        return None
+                left = conjunct.free - self._bound_after(conjunct.term, unbound, bound)
+                # One key may be tried. An integer gets its candidates from all conjuncts together.
+                tried = [v for v in left if v in unbound and v.sort not in self.computed]
+                if len(left) == len(tried) <= 1:
+                    found.append((len(tried), Gather(conjunct, conjunct.term.operands)))
+                else:
+                    found.append((2, Split(conjunct, conjunct.term.operands)))
+        return min(found, key=lambda ranked: ranked[0])[1] if found else None
+
+    def _bound_after(self, term: Term, unbound: Sequence[Var], bound: AbstractSet[Var]) -> set[Var]:
+        """Return `bound` and the variables that a formula binds in each case, by itself."""
+        if isinstance(term, Or):
+            return set.intersection(*(self._bound_after(o, unbound, bound) for o in term.operands))
+        parts, inner = parts_of(term)
+        known, before = set(bound), -1
+        while len(known) > before:
+            before = len(known)
+            for part in parts:
+                left = [v for v in (*unbound, *inner) if v in part.free and v not in known]
+                match self._binder(part, left, known, may_split=False):
+                    case _, Assign(variable=variable):
+                        known.add(variable)
+                    case _, Rows(columns=columns):
+                        known.update(v for v in left if v in columns)
+                    case _ if left and isinstance(part.term, Or):
+                        known = self._bound_after(part.term, left, known)
+        return known
 
     def _is_limited(
         self, variable: Var, conjuncts: Sequence[Conjunct], bound: AbstractSet[Var]

@@ -16,6 +16,7 @@ from accordant.finite.fast.joins import (
     Assign,
     Conjunct,
     Elements,
+    Gather,
     Members,
     Others,
     Planner,
@@ -36,6 +37,9 @@ _MAX_WIDE_SPLITS = 24
 
 type Pattern = Sequence[str | None]
 """For each column of a row, the name that gets its value, if any."""
+
+type Body = Callable[[str], list[str]]
+"""Returns the indented lines of a search that runs a given line at each solution."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -154,6 +158,12 @@ class Plan(ABC):
     @abstractmethod
     def _each_member(self, search: Search, whole: Term) -> str:
         """Open a loop over the elements or keys of a collection; return the name of the row."""
+
+    @abstractmethod
+    def _each_solution(
+        self, search: Search, inputs: Sequence[Var], row: Sequence[str], body: Body
+    ) -> None:
+        """Open a loop over the values that some names have at the solutions of a `body`."""
 
     @abstractmethod
     def _return_row(self, row: Sequence[Var]) -> list[str]:
@@ -307,6 +317,8 @@ class Plan(ABC):
                     flag = self.idle[variable] if self.idle.get(variable) in search.bound else None
                     self._each_value(search, variable, elements, flag)
                     self._bind(search, variable)
+                case Gather():
+                    self._gather(search, binder)
                 case Split(conjunct=conjunct, disjuncts=disjuncts):
                     self._split(search, conjunct, disjuncts)
                     return
@@ -364,6 +376,22 @@ class Plan(ABC):
                     search.end,
                 )
             )
+
+    def _gather(self, search: Search, cases: Gather) -> None:
+        conjunct = cases.conjunct
+        row = [v for v in search.unbound if v in conjunct.free]
+        inputs = sorted(conjunct.free & search.bound, key=lambda v: v.name)
+
+        def body(leaf: str) -> list[str]:
+            lines = list[str]()
+            own = Search([], row, set(inputs), frozenset(row), lambda: [leaf], "", lines, 1)
+            self._split(own, conjunct, cases.disjuncts)
+            return lines
+
+        search.pending.remove(conjunct)
+        self._each_solution(search, inputs, [self.name(v) for v in row], body)
+        for variable in row:
+            self._bind(search, variable)
 
     def _bind_determined(self, search: Search) -> bool:
         for determined in search.determined:

@@ -27,7 +27,7 @@ from accordant.finite.fast.candidates import (
 from accordant.finite.fast.compiled import known_sizes
 from accordant.finite.fast.counted_quorums import is_counted
 from accordant.finite.fast.joins import Others, Rows
-from accordant.finite.fast.plans import Pattern, Plan, Search
+from accordant.finite.fast.plans import Body, Pattern, Plan, Search
 from accordant.model.layout import leaves
 from accordant.model.sorts import MapSort
 from accordant.model.system import Model
@@ -433,6 +433,16 @@ class Printer(Plan):
         search.emit(f"{value} = {self.expression(whole)}")
         search.loop(f"EACH({row}, VALUE({value})->width, all_rows(VALUE({value})))")
         return row
+
+    def _each_solution(
+        self, search: Search, inputs: Sequence[Var], row: Sequence[str], body: Body
+    ) -> None:
+        buffer, number = self._fresh("b"), self._fresh("w")
+        for line in (f"{buffer}.count = 0", self.once, *body(f"append(&{buffer}, {_row(row)})")):
+            search.emit(line)
+        search.loop(f"FROM({number}, 0, {buffer}.count)")
+        for place, name in enumerate(row):
+            search.emit(f"{name} = {buffer}.cells[{number} * {len(row)} + {place}]")
 
     def _return_row(self, row: Sequence[Var]) -> list[str]:
         return [*(f"returned[{n}] = {self.name(v)}" for n, v in enumerate(row)), "return 1"]
