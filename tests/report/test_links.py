@@ -137,3 +137,48 @@ def test_fifo_is_suggested_only_if_a_search_under_it_finds_nothing(
         claims = (one.data["properties"][0] for one in runs)
         found = next(one for one in claims if len(one["execution"]["steps"]) == 2)
     assert [one["declaration"] for one in found["excluded_by"]] == expected
+
+
+FORGETFUL = """\
+protocol Forgetful
+request Go
+message One
+message Two
+ghost asked: bool
+ghost steps: int
+ghost grants: int
+role Sender single never crashes:
+    done: bool
+    on request Go when not done:
+        done := true
+        steps := 1
+        send One to Receiver
+        send Two to Receiver
+role Receiver single:
+    voted: bool
+    durable late: bool
+    on Two when not voted and not late:
+        voted := true
+        late := true
+        asked := true
+    on One when late and not voted:
+        if asked: grants := 2
+safety once: grants < 2
+"""
+
+
+def test_a_lost_variable_is_blamed_and_not_the_order_of_messages(tmp_path):
+    (path := tmp_path / "forgetful.accord").write_text(FORGETFUL)
+    result = accordant.verify(path, jobs=1)
+    (found,) = result.data["properties"]
+    assert [(one["declaration"], one["step"]) for one in found["excluded_by"]] == [("durable", 3)]
+    assert "the crash in step 3 resets `voted`; `durable` would exclude" in result.text
+
+
+def test_a_counterexample_shows_only_the_ghosts_that_its_claim_depends_on(tmp_path):
+    (path := tmp_path / "forgetful.accord").write_text(FORGETFUL)
+    short, long = (accordant.verify(path, jobs=1, details=one).text for one in (False, True))
+    assert "asked = true" in short
+    assert "grants = 2" in short
+    assert "steps = 1" not in short
+    assert "steps = 1" in long

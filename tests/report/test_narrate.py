@@ -131,6 +131,9 @@ def test_names_are_short_and_distinct() -> None:
     text = ASSERTING.replace("Watch", "Clerk")
     found = {sort.name: prefix for sort, prefix in prefixes(model_of(text)).items()}
     assert found == {"Tick": "t", "Clock": "clo", "Clerk": "cle"}
+    text = ASSERTING.replace("Watch", "Executor").replace("Clock", "Execution")
+    found = {sort.name: prefix for sort, prefix in prefixes(model_of(text)).items()}
+    assert found == {"Tick": "t", "Execution": "execution", "Executor": "executor"}
 
 
 def test_elements_of_any_kind_are_named_by_their_places() -> None:

@@ -138,7 +138,8 @@ class State(Record, frozen=True):
     - `variables` has the variables that differ from their initial values. For a step, it has those
       that the step changed.
     - `records` lists messages, requests and outputs.
-    - `implied` names the changed variables that only say where a task waits, and with which locals.
+    - `implied` names the changed variables that only say where a task waits, and with which locals,
+      and the ghosts on which the violated claim does not depend.
     - `previous` has the values before the step, such as one that a crash has erased. It includes
       the variables that an upgrade drops.
     """
@@ -230,7 +231,7 @@ class Witness(Record, frozen=True):
 
 
 class Exclusion(Record, frozen=True):
-    """A declaration that would rule out an execution: a link guarantee, or `clocks`.
+    """A declaration that would rule out an execution: a link guarantee, `clocks` or `durable`.
 
     `step` is the number of the step that could then not happen.
     """

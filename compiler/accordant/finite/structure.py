@@ -33,6 +33,14 @@ class Structure:
     relations: Mapping[Symbol, Set[Row]]
     functions: Mapping[Symbol, Mapping[Row, Value]]
 
+    def with_meanings(self, symbols: Set[Symbol], other: Structure) -> Structure:
+        """Return this structure, with what some symbols mean in another."""
+        return Structure(
+            self.carriers,
+            {s: (other if s in symbols else self).relations[s] for s in self.relations},
+            {s: (other if s in symbols else self).functions[s] for s in self.functions},
+        )
+
     def fingerprint(self) -> Hashable:
         """Return a hashable value, equal for two structures exactly if the structures are."""
         return (

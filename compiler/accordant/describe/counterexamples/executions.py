@@ -44,7 +44,7 @@ from accordant.model.system import (
     Ticked,
     TimedOut,
 )
-from accordant.model.term import Var, free_variables, symbols_of
+from accordant.model.term import Symbol, Var, free_variables, symbols_of
 from accordant.modelcheck.armed import disarmed_by_crashes
 from accordant.report.text.calls import call_arrow, call_node, call_text
 from accordant.report.text.sequence_diagram import Event, diagram, lasso_marks
@@ -182,12 +182,35 @@ def _is_heard(model: Model, step: Step, before: Structure) -> bool:
     )
 
 
-def _read(model: Model, name: str) -> set[str]:
-    """Return the variables that a claim mentions."""
+def _mentioned(model: Model, name: str) -> set[Symbol]:
     terms = [c.formula for c in model.properties if c.name == name]
     terms += (c.formula for c in model.possibilities if c.name == name)
     terms += (t for c in model.eventualities if c.name == name for t in (c.before, c.after))
-    symbols = {symbol for term in terms for symbol in symbols_of(term)}
+    return {symbol for term in terms for symbol in symbols_of(term)}
+
+
+def _unrelated_ghosts(model: Model, found: Reachable) -> set[Symbol]:
+    """Return the ghosts on which a claim does not depend, not even through other ghosts."""
+    actions = {step.action.name: step.action for step in found.trace.steps}.values()
+    read = _mentioned(model, found.name)
+    for action in actions:
+        asserted = (one.formula for one in action.assertions if one.name == found.name)
+        read.update(*map(symbols_of, action.unfolded(*asserted)))
+    if not read or any(claim.name == found.name for claim in model.linearizabilities):
+        return set()
+    variables = (one for role in (*model.roles, model.ghosts) for one in role.variables)
+    ghosts = [{*symbols_in(one.stored)} for one in variables if one.kind == "ghost"]
+    while related := {symbol for own in ghosts if own & read for symbol in own}:
+        ghosts = [own for own in ghosts if not own & read]
+        for action in actions:
+            values = (update.value for update in action.updates if update.symbol in related)
+            read.update(*map(symbols_of, action.unfolded(*values)))
+    return set[Symbol]().union(*ghosts)
+
+
+def _read(model: Model, name: str) -> set[str]:
+    """Return the variables that a claim mentions."""
+    symbols = _mentioned(model, name)
     variables = (variable for role in model.roles for variable in role.variables)
     return {one.name for one in variables if not symbols.isdisjoint(symbols_in(one.stored))}
 
@@ -523,13 +546,19 @@ def trace_data(model: Model, trace: Trace, found: Reachable | None = None) -> Da
     shown, steps = shown_steps(model, trace, found), list[Data]()
     endless = None if found is None else found.endless
     stable = endless.again if endless is not None and endless.stable else None
+    ghosts = set[Symbol]() if found is None else _unrelated_ghosts(model, found)
     for one in shown:
         data = _step(painter, trace.steps[one.steps[-1]], one.text, one.call)
         if model.clocks is not None:
             data["now"] = one.text.now
         variables: dict[str, Data] = {change.place: change.after for change in one.changes}
         changed: dict[str, Data] = {"variables": variables, "records": [*one.records]}
-        if implied := [change.place for change in one.changes if change not in one.told]:
+        implied = [change.place for change in one.changes if change not in one.told]
+        for index in (index for index in one.steps if trace.steps[index].action.changed & ghosts):
+            before, after = trace.states[index : index + 2]
+            unchanged = painter.picture(after.with_meanings(ghosts, before))
+            implied += (change.place for change in changes(unchanged, painter.picture(after)))
+        if implied:
             changed["implied"] = [*dict.fromkeys(implied)]
         changed["previous"] = {change.place: change.before for change in reversed(one.changes)}
         action = trace.steps[one.steps[-1]].action

@@ -14,6 +14,7 @@ from accordant.finite.steps.successors import machine
 from accordant.finite.structure import Row, Structure, Value
 from accordant.finite.unbounded import Unbounded
 from accordant.model.claims import assertions_of
+from accordant.model.layout import symbols_in
 from accordant.model.system import (
     Action,
     Crashed,
@@ -28,6 +29,7 @@ from accordant.model.term import Sort, Symbol, Var
 from accordant.modelcheck.armed import unarmed_step, with_armed_timers
 from accordant.modelcheck.replay import take, violations, with_positions
 from accordant.modelcheck.untimed import Retiming, with_arming
+from accordant.report.text.instances import listed
 from accordant.verdict import Reachable, Step, Trace
 
 type _Node = tuple[Sort, Value]
@@ -57,12 +59,14 @@ class Exclusion:
     That step delivers a message again, or overtakes one: `other` is the link and that send.
     """
 
-    declaration: Literal["at most once", "fifo", "reliable", "clocks"]
+    declaration: Literal["at most once", "fifo", "reliable", "clocks", "durable"]
     step: int
     fault: str
     other: tuple[_Link, _Send] | None = None
 
     def __str__(self) -> str:
+        if self.declaration == "durable":
+            return f"{self.fault}; `durable` would exclude this execution."
         words = self.declaration if self.declaration == "clocks" else f"network {self.declaration}"
         return (
             f"{self.fault}; `{words}` would exclude this execution. "
@@ -81,10 +85,13 @@ def exclusions(model: Model, execution: Reachable) -> list[Exclusion]:
     """Return the weakest declaration against each kind of fault that a counterexample needs.
 
     They exclude this execution, and a short search has found no other. Only `verify` can say that
-    none remains.
+    none remains. If a crash has to lose a variable, no order of messages or timers is blamed.
     """
-    trace = execution.trace
-    found = [one for one in _faults(model, trace).values() if _may_help(model, execution, one)]
+    trace, forgotten = execution.trace, [*islice(_needed_resets(model, execution), 1)]
+    faults = (one for kind, one in _faults(model, trace).items() if kind != "fifo" or not forgotten)
+    found = [one for one in faults if _may_help(model, execution, one)]
+    if forgotten:
+        return forgotten + found
     if execution.endless is not None:
         found += islice(_needed_losses(model, execution), 1)
     elif (number := unarmed_step(model, trace)) is not None:
@@ -93,6 +100,29 @@ def exclusions(model: Model, execution: Reachable) -> list[Exclusion]:
         fault = f"step {number} fires the timer `{trigger.timer}`, which is not armed"
         found.append(Exclusion("clocks", number, fault))
     return found
+
+
+def _needed_resets(model: Model, execution: Reachable) -> Iterator[Exclusion]:
+    """Yield the crashes after which the steps violate no claim if some variable keeps its value."""
+    trace = execution.trace
+
+    def is_violated(start: Structure, number: int) -> bool:
+        return execution.name in violations(model, _replayed(model, start, trace.steps[number:]))
+
+    for number, step in enumerate(trace.steps, 1):
+        before, after = trace.states[number - 1 : number + 1]
+        if not isinstance(step.action.trigger, Crashed):
+            continue
+        if not is_violated(after, number):
+            return
+        role = next(one for one in model.roles if one.sort == step.action.node.sort)
+        kept = {
+            f"`{one.name}`": after.with_meanings({*symbols_in(one.stored)}, before)
+            for one in role.variables
+            if one.kind == "volatile" and one.name.isidentifier()  # and so no local of a task
+        }
+        if names := [n for n, one in kept.items() if one != after and not is_violated(one, number)]:
+            yield Exclusion("durable", number, f"the crash in step {number} resets {listed(names)}")
 
 
 def _may_help(model: Model, execution: Reachable, fault: Exclusion) -> bool:

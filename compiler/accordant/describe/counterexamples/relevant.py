@@ -153,7 +153,7 @@ def _state(painter: Painter, state: Structure, cells: Collection[Cell]) -> Itera
     places = {p: value for p, value in picture.places.items() if p not in hidden}
     initial = painter.initial.places
     yield from (stated(p, value) for p, value in places.items() if initial.get(p) != value)
-    yield from _records(painter, state, cells)
+    yield from dict.fromkeys(_records(painter, state, cells))
     yield from _ages(painter, state, cells)
     pending = {symbol.declared for symbol, _ in cells if symbol.kind == "pending"}
     yield from (one for one in picture.pending if _message(one) in pending)
@@ -212,7 +212,7 @@ def _changes(
     if cells is not None:
         hidden = _unread_times(painter, after, {symbol.kind for symbol, _ in cells})
         found = [change for change in found if change.place not in hidden]
-        records = [record for record in _records(painter, after, cells) if record in records]
+        records = [one for one in dict.fromkeys(_records(painter, after, cells)) if one in records]
         pending = {symbol.declared for symbol, _ in cells if symbol.kind == "pending"}
         copies = Counter({one: n for one, n in copies.items() if _message(one) in pending})
     return [

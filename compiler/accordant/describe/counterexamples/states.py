@@ -131,7 +131,7 @@ class Painter:
         entries += [(*timer, "none") for timer in deadlines(self.model, structure, self.naming)]
         return Picture(
             {place: value for place, value, _ in entries},
-            tuple(self._records(structure)),
+            tuple(dict.fromkeys(self._records(structure))),  # several elements may be one set
             {place: default for place, _, default in entries if default is not None},
             tuple(f"pending {self.record('sent', *copy)}" for copy in self.pending(structure)),
         )

@@ -1,7 +1,8 @@
 """Names for the elements of small structures: `a1`, `p2`, `b0`, `v1`.
 
 A name is the shortest unique prefix of the sort's name and a number, from 1 for nodes and otherwise
-from 0. Enum members and services keep their names; collections are named by content.
+from 0. A long prefix, such as `executo`, looks misspelled, so the whole name replaces it. Enum
+members and services keep their names; collections are named by content.
 """
 
 from collections.abc import Mapping
@@ -28,6 +29,8 @@ from accordant.model.sorts import (
 from accordant.model.system import Model
 from accordant.model.term import INT, Sort
 
+_LONGEST_PREFIX = 3
+
 
 def prefixes(model: Model) -> Mapping[Sort, str]:
     """Return the prefix of each sort that is a role, opaque or ordered."""
@@ -41,7 +44,7 @@ def prefixes(model: Model) -> Mapping[Sort, str]:
         length = 1
         while length < len(name) and any(o[:length] == name[:length] for o in others):
             length += 1
-        found[sort] = name[:length]
+        found[sort] = name[:length] if length <= _LONGEST_PREFIX else name
     return found
 
 
