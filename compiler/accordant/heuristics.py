@@ -1,16 +1,20 @@
-"""What happens if a search for a bug or for lemmas has a bug itself, or runs out of memory.
+"""What happens if a search, or an optional part of a report, has a bug or runs out of memory.
 
 Such a search only gives hints, which are checked. So if it fails, the other searches and the proof
 still lead to right verdicts, and the user gets these with a note. But if the evaluator disagrees
 with a search, one of them is wrong about the spec's meaning, and no verdict can be given.
+
+Advice, and the description of a counterexample, come after the verdicts and change none of them.
 """
 
 import os
 import tempfile
 import traceback
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
 from contextvars import ContextVar
+from copy import copy
+from functools import wraps
 
 from accordant_common.errors import AccordantError
 
@@ -40,6 +44,15 @@ def failed_searches() -> Iterator[dict[str, str]]:
 
 
 @contextmanager
+def announcing_failures(announce: Callable[[str], None]) -> Iterator[None]:
+    """Announce the `failed_searches` of the body at its end."""
+    with failed_searches() as notes:
+        yield
+    for note in notes.values():
+        announce(f"note: {note}")
+
+
+@contextmanager
 def heuristic(name: str) -> Iterator[None]:
     """Leave the body if it fails unexpectedly, provided that somebody reports `failed_searches`."""
     try:
@@ -59,6 +72,23 @@ def heuristic(name: str) -> Iterator[None]:
                 "it. This is a bug in Accordant; please report it with the spec and "
                 + _saved(error)
             )
+
+
+def optional[**P, Part, Other](
+    name: str, instead: Other
+) -> Callable[[Callable[P, Part]], Callable[P, Part | Other]]:
+    """Make a `heuristic` of the function for a part of a report, which is `instead` if it fails."""
+
+    def guard(describe: Callable[P, Part]) -> Callable[P, Part | Other]:
+        @wraps(describe)
+        def guarded(*arguments: P.args, **named: P.kwargs) -> Part | Other:
+            with heuristic(name):
+                return describe(*arguments, **named)
+            return copy(instead)
+
+        return guarded
+
+    return guard
 
 
 def note_lack_of_memory() -> None:

@@ -1,4 +1,4 @@
-"""A bug in a search costs no verdict, unless the evaluator disagrees with the search."""
+"""A bug in a search or in advice costs no verdict, unless the evaluator disagrees with a search."""
 
 import re
 import tempfile
@@ -14,6 +14,7 @@ from accordant.modelcheck.liveness import probe
 from accordant.modelcheck.novelty.search import NoveltySearch
 
 from benchmarks.without import without
+from tests.command.running import run
 from tests.verdicts.test_bounded import batch, claim_of, verified, without_amounts
 
 pytestmark = pytest.mark.ci
@@ -88,3 +89,63 @@ def test_a_disagreement_with_the_evaluator_ends_the_run(tmp_path, monkeypatch):
     monkeypatch.setattr(NoveltySearch, "find", failing(ReplayError("it does not replay")))
     with pytest.raises((ReplayError, accordant.InternalError), match="it does not replay"):
         verified(tmp_path, RIGHT)
+
+
+UNPROVED = """protocol Counter
+request Add(amount: int)
+role N single never crashes:
+    low: int
+    high: int
+    on request Add(amount) when amount >= 0:
+        assert low <= high + amount and amount >= 0
+        low += amount
+        high += amount + amount
+safety positive: N.high >= 0
+"""
+
+
+def verdicts(result):
+    return result.status, {one["name"]: one["status"] for one in result.data["properties"]}
+
+
+def test_the_advice_names_the_conjunct_of_an_assertion(tmp_path):
+    result = verified(tmp_path, UNPROVED, infer=False)
+    assert notes(result) == []
+    assert "on the conjunct `self.low <= self.high + amount`" in result.data["failure"]["advice"]
+
+
+@pytest.mark.regression
+@pytest.mark.parametrize(
+    ("text", "part"),
+    [
+        (UNPROVED, "describe.proofs.failure.failing_conjunct"),
+        (UNPROVED, "describe.proofs.failure._what_to_run"),
+        (UNPROVED, "describe.proofs.verify.relevant"),
+        (UNPROVED, "describe.proofs.verify.counterexample_data"),
+        (UNPROVED, "pipeline.proof.finishing.with_excluding_lemma"),
+        (WRONG, "describe.proofs.verify.trace_data"),
+        (WRONG, "describe.proofs.verify.witness"),
+        (WRONG, "describe.proofs.verify.exclusions"),
+    ],
+    ids=lambda given: given.rpartition(".")[2] if "\n" not in given else given.split()[1],
+)
+def test_an_error_in_an_optional_part_of_a_report_loses_no_verdict(
+    tmp_path, monkeypatch, text, part
+):
+    expected = verdicts(verified(tmp_path, text, infer=False))
+    monkeypatch.setattr(f"accordant.{part}", failing(KeyError("self")))
+    result = verified(tmp_path, text, infer=False)
+    assert verdicts(result) == expected
+    assert any("has failed (KeyError: 'self')" in note for note in notes(result))
+    assert "has failed" in result.text
+
+
+@pytest.mark.parametrize("part", ["api.results.text", "command.output.part_of"])
+def test_an_error_in_printing_a_report_loses_no_verdict(tmp_path, monkeypatch, part):
+    (spec := tmp_path / "lamp.accord").write_text(WRONG, "utf-8")
+    monkeypatch.setattr(f"accordant.{part}", failing(KeyError("self")))
+    result = run("verify", spec, "--jobs", "1", "--report", tmp_path / "report.html")
+    assert result.code == 1
+    assert "powered" in result.out
+    assert result.out.splitlines()[-1].startswith("refuted: ")
+    assert "has failed (KeyError: 'self')" in result.out + result.err

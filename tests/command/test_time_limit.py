@@ -17,6 +17,8 @@ from accordant.deadline import OutOfTime, budget, limited, time_left
 from accordant.model.term import BOOL, Iff, Var, symbols_of
 from accordant.pipeline import verify as proof
 from accordant.pipeline.checks import independent_checks
+from accordant.pipeline.proof.time_limit import TimeLimit
+from accordant.prove.observer import NOBODY
 
 SPEC = """protocol Lamp
 request Press
@@ -259,3 +261,17 @@ main.main()
     done = subprocess.run(line, capture_output=True, text=True, check=False, timeout=300)
     assert done.returncode == 3
     assert done.stderr.startswith("unknown: the time limit was reached")
+
+
+def test_a_late_part_of_a_proof_names_the_last_phase_that_began(spec):
+    model = frontend.compile_file(Path(spec)).model
+
+    def message():
+        with budget(0):
+            (finding,) = TimeLimit(NOBODY).interrupted(model, ()).findings
+        return finding.message
+
+    with TimeLimit(NOBODY).enclosing() as advance:
+        advance(0, 1, "proving the obligations")
+        assert message() == "the time limit was reached (proving the obligations)"
+    assert message() == "the time limit was reached (before the proof began)"

@@ -4,7 +4,7 @@ import json
 import os
 import sys
 from argparse import Namespace
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from functools import partial
 from itertools import takewhile
@@ -15,6 +15,8 @@ from accordant.command.console import Silent, color, columns, progress, with_col
 from accordant.deadline import OutOfTime
 from accordant.diagnostics import SpecError
 from accordant.document.status import EXIT_CODES, UNFINISHED
+from accordant.heuristics import failed_searches, heuristic
+from accordant.report.html.document import Part
 from accordant.report.html.file import PageFile, page_file
 from accordant.report.text.layout import folded
 lazy from accordant.describe.common import error
@@ -61,14 +63,30 @@ class Output:
         self._printed = result if result.status == UNFINISHED else None
         if result.status == UNFINISHED:
             self.unfinished = result
-            self._page.show(partial(part_of, result))
+            self._on_page(self._page.show, result)
         else:
             self.unfinished = None
             self.results.append(result)
             self.publish(result)
-            self._page.end(partial(part_of, result))
+            self._on_page(self._page.end, result)
+
+    def _on_page(self, add: Callable[[Callable[[], Part]], None], result: Result) -> None:
+        with failed_searches() as failed, heuristic("the HTML report"):
+            add(partial(part_of, result))
+        for note in () if result.status == UNFINISHED else failed.values():
+            self._page.unfinished = f"A result is missing: {note}"
+            self._bar.write(f"note: {note}\n", sys.stderr)
 
     def _text(self, result: Result) -> str:
+        """Return a result's text. If that cannot be made, its data still has all verdicts."""
+        with failed_searches() as failed, heuristic("the text of the report"):
+            return self._folded(result)
+        if result.status == UNFINISHED:
+            return ""
+        notes = "".join(f"note: {note}\n" for note in failed.values())
+        return f"{json.dumps(result.data, indent=2)}\n{notes}{result.status}: {result.protocol}\n"
+
+    def _folded(self, result: Result) -> str:
         """Return a result's text, with lines broken between words before the screen breaks them."""
         if self._columns is None:
             return result.text

@@ -9,6 +9,7 @@ from accordant.describe.proofs.news import in_words
 from accordant.describe.proofs.verify import provisional_step, verification, with_verdicts
 from accordant.document.proofs import ProvisionalStep, Verification
 from accordant.document.status import UNFINISHED
+from accordant.heuristics import failed_searches
 from accordant.model.claims import assertions_of, names_of
 from accordant.model.system import Model
 from accordant.options.settings import VerifySettings
@@ -27,7 +28,7 @@ from accordant.verdict import (
     report_so_far,
 )
 
-_Step = Callable[[], ProvisionalStep]
+_Step = Callable[[], ProvisionalStep | None]
 """A failing step is described only if someone looks at it."""
 
 
@@ -124,7 +125,8 @@ class Stream:
         return [*decided.values()]
 
     def _so_far(self, results: Sequence[Result], steps: Sequence[_Step]) -> Verification:
-        document = with_verdicts(self._empty, self._one.model, results)
+        with failed_searches():  # the final report has the notes
+            document = with_verdicts(self._empty, self._one.model, results)
         names = {name_of(result) for result in results}
         asked = self._only or self._claims
         left = [name for name in self._claims if name not in names and name in asked]
@@ -136,7 +138,9 @@ class Stream:
         if is_refuted or is_proved:
             return document
         by_claim: dict[str, ProvisionalStep] = {}
-        for step in (load() for load in steps):
+        with failed_searches():
+            described = [load() for load in steps]
+        for step in filter(None, described):
             if step.claim.name not in names:
                 by_claim.setdefault(claim_name(step.claim), step)
         if not by_claim:

@@ -15,13 +15,13 @@ from textwrap import fill
 from msgspec.structs import replace
 lazy from accordant_common.workers.pool import WorkerPool
 
-from accordant.deadline import Account, OutOfTime, budget, limited, phase, reporting
+from accordant.deadline import Account, OutOfTime, budget, limited, phase
 from accordant.describe.proofs.news import in_words
 from accordant.describe.proofs.verify import verification
 from accordant.document.proofs import Verification
 from accordant.errors import UsageError
 from accordant.frontend import Compiled, compile_within, demanding
-from accordant.heuristics import failed_searches
+from accordant.heuristics import announcing_failures, failed_searches, heuristic
 from accordant.interrupts import interruptible, on_interrupt
 from accordant.model.claims import names_of, outline_claims, selected, supporting_claims
 from accordant.model.system import Model
@@ -127,10 +127,8 @@ def _document(
         declared = not settings.previous  # `--from` omits the verdicts on the spec by itself
         unheard = Observer(call.advance, announce=in_words(call.warn))
         first = alone if declared else partial(report_on, one, observer=unheard, is_upgrade=True)
-        with failed_searches() as failed:
+        with announcing_failures(call.warn):
             upgrade = check_upgrade(run, plan, first, run_stages)
-        for note in failed.values():
-            call.warn(f"note: {note}")
         report, warnings = upgrade.new, upgrade.all_warnings
         document = upgrade_document(upgrade, declared)
         if settings.quick and upgrade.old and not upgrade.is_settled:
@@ -139,21 +137,25 @@ def _document(
         call.warn(Warnings.of([w for w in warnings if not declared or w not in one.warnings]))
     document = stream.in_order(document)
     if report.status == "proved" and not settings.only:
-        document = replace(document, unclaimed_outputs=unaccepted_outputs(one.protocol))
+        with announcing_failures(call.warn), heuristic("the list of unclaimed outputs"):
+            document = replace(document, unclaimed_outputs=unaccepted_outputs(one.protocol))
 
     # Check the verdicts independently.
     if settings.rechecks:
         with timed("rechecking"):
             document = with_checks(run, document, report, upgrade)
     if settings.profile:
-        document = replace(document, profile=with_stages(document.profile, run.times))
+        with announcing_failures(call.warn), heuristic("the profile"):
+            document = replace(document, profile=with_stages(document.profile, run.times))
 
     extras = Extras(one.source, Warnings.of(warnings).with_notes(one.scan_notes()), stream.details)
     stream.ended = True
     call.report(document, extras)
-    if _is_settled(report) and (upgrade is None or upgrade.is_settled) and not document.not_tried:
+    is_whole = not document.not_tried and all(f.kind != "failed_search" for f in document.findings)
+    if _is_settled(report) and (upgrade is None or upgrade.is_settled) and is_whole:
         cached = [replace(o, by="cache") if o.by == "solver" else o for o in document.obligations]
-        keep(replace(document, obligations=cached, cached=True), extras)
+        with announcing_failures(call.warn), heuristic("caching the report"):
+            keep(replace(document, obligations=cached, cached=True), extras)
     _save(run, report, upgrade)
     if settings.save_outlines is not None:
         save_outlines(settings.save_outlines, document, call.warn)
@@ -189,7 +191,7 @@ def report_on(
     liveness = EarlyLiveness(observer)
     limit = TimeLimit(liveness.observer)
     with interruptible(give_up=None), failed_searches() as failed:
-        with budget(settings.timeout) as deadline, reporting(limit.observer.progress) as advance:
+        with budget(settings.timeout) as deadline, limit.enclosing() as advance:
             inner = dataclasses.replace(limit.observer, progress=advance)
             report = run_stages(one, options, inner, infer_seconds(settings))
             eventualities = tuple(map(liveness.restored, report.eventualities))
@@ -253,8 +255,8 @@ def _check_selection(settings: VerifySettings, compiled: list[Compiled]) -> None
 
 def _is_settled(report: Report) -> bool:
     """Whether more time would change nothing: all is proved, or refuted by an execution."""
-    if any(finding.kind in ("unseen_action", "failed_search") for finding in report.findings):
-        return False  # another run may show that the action is unreachable, or finish the search
+    if any(finding.kind == "unseen_action" for finding in report.findings):
+        return False  # another run may show that the action is unreachable
     if any(result.cause is Cause.NOT_CHECKED for result in report.properties):
         # After a false invariant, a longer search may still refute a safety claim.
         return not supporting_claims(report.model).issuperset(one.name for one in report.executions)

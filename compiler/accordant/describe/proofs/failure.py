@@ -23,6 +23,7 @@ from accordant.describe.proofs.outline_advice import (
     of_other_task,
     remedy,
 )
+from accordant.heuristics import optional
 from accordant.model.bookkeeping import is_bookkeeping
 from accordant.model.system import Action, Model
 from accordant.prove.obligations import uses_sums
@@ -135,6 +136,7 @@ def failure_of(report: Report, path: str) -> Failure | None:
     return Failure(report, nodes, chosen, others, search, searched, advice, line)
 
 
+@optional("the advice", "")
 def _other_spelling(report: Report, chosen: ObligationResult | None) -> str:
     """Quote a hidden `exists` if an obligation is undecided. One of its own claim comes first."""
     if chosen is None or not has_cause(chosen.verdict, *_NOT_DECIDED, Cause.POSTPONED):
@@ -213,6 +215,7 @@ def _is_understood(result: ObligationResult) -> bool:
     return bool(isinstance(verdict, Refuted) or result.part or has_cause(verdict, *_NOT_DECIDED))
 
 
+@optional("the advice", "")
 def _what_to_write(
     report: Report, chosen: ObligationResult | None, nodes: Mapping[str, Node]
 ) -> str:

@@ -10,9 +10,19 @@ from typing import Final
 
 from accordant.describe.counterexamples.calls import title
 from accordant.finite.evaluate import TooManyIntegers, evaluate
+from accordant.heuristics import optional
 from accordant.model.bookkeeping import is_bookkeeping
 from accordant.model.system import Action, Assertion, Branch, Model, Property
-from accordant.model.term import Implies, Quantified, Symbol, Term, Var, conjunction, symbols_of
+from accordant.model.term import (
+    Implies,
+    Quantified,
+    Symbol,
+    Term,
+    Var,
+    conjunction,
+    free_variables,
+    symbols_of,
+)
 from accordant.prove.splitting import conjuncts_of
 from accordant.report.text.instances import a_few
 from accordant.verdict import Obligation, ObligationResult, OpenPart, Refuted
@@ -82,6 +92,7 @@ def assert_to_write(model: Model, obligation: Obligation, part: OpenPart) -> str
     )
 
 
+@optional("the advice", "")
 def early_note(model: Model, obligation: Obligation, part: OpenPart) -> str:
     """Return the message about an open part, while the solver makes its longest attempts."""
     return (
@@ -108,9 +119,11 @@ def _place(action: Action, branches: Sequence[Branch]) -> str:
 def _conclusion(model: Model, formula: Term) -> str:
     """Return what a formula concludes, with the spec's names; empty if it cannot be stated."""
     variables, formula = _opened(formula)
+    # An assertion also mentions the node and the parameters of its step.
+    variables += sorted(free_variables(formula).difference(variables), key=lambda v: v.name)
     printer = FormulaPrinter(model)
     taken = {*printer.reserved, "self"}
-    names: dict[Var, str] = {}
+    names = {variable: "self" for variable in variables if variable.name == "self"}
     for variable in variables:
         if variable.name.isalpha() and variable.name not in taken:
             names[variable] = variable.name

@@ -20,6 +20,7 @@ from accordant.describe.proofs.open_claims import undecided
 from accordant.diagnostics import Diagnostic, Span
 from accordant.document import proofs as doc
 from accordant.document.common import Exclusion, Execution, Witness
+from accordant.heuristics import failed_searches, heuristic, optional
 from accordant.model.assumptions import Assumed, of_claim, of_model, of_start, written
 from accordant.model.bookkeeping import is_bookkeeping
 from accordant.model.claims import assertions_of
@@ -77,6 +78,7 @@ lazy from accordant.modelcheck.alternatives import kind
 lazy from accordant.prove.encoding.fragment import alternation_cycles
 lazy from accordant.prove.hypotheses.used_assumptions import work_of
 
+_SHOWING = "the description of a counterexample"
 _SETTLES = "that settles for less: a pass in this small instance says nothing about larger ones"
 _ONLY_REFUTES = "only if you doubt the claim: that looks longer for a counterexample"
 
@@ -84,7 +86,19 @@ _ONLY_REFUTES = "only if you doubt the claim: that looks longer for a counterexa
 def verification(
     report: Report, path: str, warnings: Iterable[Diagnostic] = ()
 ) -> doc.Verification:
-    """Return everything that a report says."""
+    """Return everything that a report says, with a note on each optional part that has failed."""
+    with failed_searches() as failed:
+        document = _verification(report, path, warnings)
+    known = {finding.name for finding in report.findings}
+    notes = (
+        doc.Finding("note", "failed_search", name, note, None, False)
+        for name, note in failed.items()
+        if name not in known
+    )
+    return structs.replace(document, findings=[*document.findings, *notes])
+
+
+def _verification(report: Report, path: str, warnings: Iterable[Diagnostic]) -> doc.Verification:
     model, used = report.model, _assumptions(report.model, report.rests_on)
     hard = {
         result.obligation.key
@@ -92,9 +106,6 @@ def verification(
         if cause_of(result.verdict) in doc.SOLVER_CAUSES
     }
     assumed = [*of_model(model), *of_start(model)]
-    profile = None
-    if report.profile is not None:
-        profile = profile_of(report, report.profile)
     return doc.Verification(
         **common.header(path, model.name, report.status, warnings),
         selected=list(report.selected),
@@ -112,9 +123,9 @@ def verification(
         inference_notes=list(report.inferred.notes),
         graph=_graph(report),
         failure=_failure(report, path),
-        profile=profile,
+        profile=_profile(report),
         not_tried=list(report.not_tried),
-        cycles=list(cycles(model, hard)) if hard else [],
+        cycles=_cycles(model, hard),
         roles=[role.name for role in model.roles if not role.single],
         quorums=[quorum.sort.name for quorum in model.quorums],
         claims=common.claims(model),
@@ -134,6 +145,16 @@ def verification(
         ]
         + ([] if report.selected else common.on_demand(model, path)),
     )
+
+
+@optional("the profile", None)
+def _profile(report: Report) -> doc.Profile | None:
+    return None if report.profile is None else profile_of(report, report.profile)
+
+
+@optional("the advice on quantifiers", list[str]())
+def _cycles(model: Model, hard: Container[Key]) -> list[str]:
+    return list(cycles(model, hard)) if hard else []
 
 
 def with_verdicts(
@@ -167,6 +188,7 @@ def _entry(model: Model, path: str, result: Result) -> tuple[str, object]:
             return "scenarios", _scenario(model, result)
 
 
+@optional(_SHOWING, None)
 def execution(model: Model, found: object) -> Execution | None:
     """Return the execution of a verdict, if it has one."""
     return _execution(model, found) if isinstance(found, Reachable) else None
@@ -176,12 +198,14 @@ def _execution(model: Model, found: Reachable) -> Execution:
     return convert(trace_data(model, found.trace, found), Execution)
 
 
+@optional(_SHOWING, None)
 def _witness(model: Model, found: object) -> Witness | None:
     if not isinstance(found, Reachable):
         return None
     return witness(model, found)
 
 
+@optional("the advice on links", list[Exclusion]())
 def excluded_by(model: Model, found: object) -> list[Exclusion]:
     """Return the declarations that would exclude the execution of a verdict."""
     if not isinstance(found, Reachable):
@@ -264,6 +288,7 @@ def _node(report: Report, node: Node, nodes: Mapping[str, Node]) -> doc.Node:
     )
 
 
+@optional("the description of the failed proof", None)
 def _failure(report: Report, path: str) -> doc.Failure | None:
     if (failure := failure_of(report, path)) is None:
         return None
@@ -307,6 +332,7 @@ def _failing_step(failure: Failure, result: ObligationResult) -> doc.FailingStep
     )
 
 
+@optional("the description of the failed proof", None)
 def provisional_step(model: Model, result: ObligationResult) -> doc.ProvisionalStep:
     """Return a counterexample to induction of a claim that has a place in the spec."""
     name = result.obligation.name
@@ -385,20 +411,25 @@ def _property(model: Model, result: PropertyResult) -> doc.Property:
         lemmas=result.found,
         execution=execution(model, found),
         excluded_by=excluded_by(model, found),
-        others=[
-            _alternative(model, found, o) for o in result.others if isinstance(found, Reachable)
-        ],
+        others=_alternatives(model, result),
         searched=None if found is None else found.bound,
         checked=_searched(found),
-        notes=list(_needs(model, found)) if isinstance(found, Reachable) and model.calls else [],
+        notes=_needs(model, found),
         witness=_witness(model, found),
         warnings=[f"its premise about {subject} never holds" for subject in result.unmet],
         cause="not_checked" if result.cause is Cause.NOT_CHECKED else None,
     )
 
 
-def _needs(model: Model, found: Reachable) -> Iterator[str]:
-    return needed(model, found)
+@optional("the advice on calls", list[str]())
+def _needs(model: Model, found: object) -> list[str]:
+    return list(needed(model, found)) if isinstance(found, Reachable) and model.calls else []
+
+
+@optional(_SHOWING, list[doc.Alternative]())
+def _alternatives(model: Model, result: PropertyResult) -> list[doc.Alternative]:
+    first = result.execution
+    return [_alternative(model, first, o) for o in result.others if isinstance(first, Reachable)]
 
 
 def _alternative(model: Model, first: Reachable, other: Reachable) -> doc.Alternative:
@@ -443,11 +474,14 @@ def _linearizable(model: Model, path: str, result: LinearizabilityResult) -> doc
         method="linearization points" if verdict is None else "model checking",
         depends_on_assumptions=used,
         marks=None if marks is None else _property(model, marks),
-        history=history(model, claim, verdict.trace, step_numbers(model, verdict))
-        if isinstance(verdict, Reachable)
-        else None,
+        history=_history(model, claim, verdict) if isinstance(verdict, Reachable) else None,
         remarks=remarks,
     )
+
+
+@optional(_SHOWING, None)
+def _history(model: Model, claim: Linearizability, found: Reachable) -> list[doc.Operation]:
+    return history(model, claim, found.trace, step_numbers(model, found))
 
 
 def _checked(
@@ -459,8 +493,9 @@ def _checked(
     verdict, lasso, warning = result.verdict, None, None
     shown, command = execution(model, verdict), None
     if shown is not None and isinstance(verdict, Reachable) and verdict.endless is not None:
-        lasso = lasso_of(model, verdict, verdict.endless)
-        shown = structs.replace(shown, text=f"{shown.text}\n\n{lasso.text}")
+        with heuristic(_SHOWING):
+            lasso = lasso_of(model, verdict, verdict.endless)
+            shown = structs.replace(shown, text=f"{shown.text}\n\n{lasso.text}")
     caveat = None
     if isinstance(verdict, Unknown) and verdict.options:
         options = verdict.options
@@ -492,8 +527,9 @@ def _checked(
         proof = doc.LivenessProof(0, "the time limit was reached", None, None, is_late=True)
     outline = unshown = None
     if isinstance(result, EventualityResult) and result.status == "unknown" and result.outline:
-        outline = proof_text(model, result.outline)
-        unshown = unshown_progress(model, path, result)
+        with heuristic("the advice"):
+            outline = proof_text(model, result.outline)
+            unshown = unshown_progress(model, path, result)
     return doc.ModelChecked(
         proof=proof,
         outline=outline,
@@ -641,7 +677,9 @@ def _obligation(model: Model, result: ObligationResult, named: str | None) -> do
         case Proved(by=by):
             return doc.Obligation(*goal, "proved", by, title=named)
         case Refuted(counterexample=found):
-            shown = convert(counterexample_data(model, found), doc.Counterexample)
+            shown = None
+            with heuristic(_SHOWING):
+                shown = convert(counterexample_data(model, found), doc.Counterexample)
             return doc.Obligation(*goal, "refuted", counterexample=shown, title=named)
         case Unknown(reason=reason):
             return doc.Obligation(

@@ -11,6 +11,7 @@ from accordant.cache import Cache, default_directory
 from accordant.deadline import OutOfTime, limited, time_left
 from accordant.describe.proofs.graph import results_of
 from accordant.frontend import Compiled
+from accordant.heuristics import heuristic
 from accordant.model.claims import selects_all
 from accordant.options.settings import VerifySettings
 from accordant.pipeline.calls import processes
@@ -42,10 +43,10 @@ def finished(
     policy = options.policy
     policy.save(searched_in_vain=options.search and time_left() > 0 and not report.executions)
     if report.status in ("not inductive", "unknown") and policy.plausible_step_work > 0:
-        with timed("choosing a failing step"):
+        with timed("choosing a failing step"), heuristic("the search for a likelier failing step"):
             report = with_likely_step(report, options, progress)
     if report.status == "not inductive":
-        with timed("choosing a failing step"):
+        with timed("choosing a failing step"), heuristic("the search for a lemma to suggest"):
             report = with_excluding_lemma(report, options.seed)
     if not options.only or report.rests_on:
         report = with_delays(report, one, options.cache)
@@ -128,7 +129,7 @@ def with_more(
         )
         report = replace(report, obligations=tuple(results))
         left = max(_PROFILE_SECONDS, options.timeout - report.seconds)
-        with suppress(OutOfTime):
+        with suppress(OutOfTime), heuristic("the profile"):
             again = partial(
                 profile,
                 report.model,
@@ -145,7 +146,8 @@ def with_more(
             others = partial(
                 with_others, report, settings.counterexamples, options.search_seconds, progress
             )
-            report = limited(left, others)
+            with heuristic("the search for further counterexamples"):
+                report = limited(left, others)
         except OutOfTime:
             report = out_of_time(report, "looking for further counterexamples")
     return report

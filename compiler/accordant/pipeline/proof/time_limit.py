@@ -3,14 +3,16 @@
 import dataclasses
 import time
 from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+from contextvars import ContextVar
 
 from msgspec.structs import replace
 
-from accordant.deadline import time_left
+from accordant.deadline import reporting, time_left
 from accordant.heuristics import has_lacked_memory
 from accordant.model.claims import assertions_of
 from accordant.model.system import Model
-from accordant.prove.observer import Observer
+from accordant.prove.observer import Observer, Progress
 from accordant.verdict import (
     Cause,
     EventualityResult,
@@ -30,17 +32,30 @@ from accordant.verdict import (
 
 _LATE = Unknown("out of time", cause=Cause.TIME)
 
+_whole: ContextVar[TimeLimit | None] = ContextVar("the limit of the whole proof", default=None)
+
 
 class TimeLimit:
     """Follows a verification through its `observer`, in case the time limit interrupts it."""
 
     def __init__(self, outer: Observer) -> None:
-        self.phase = "preparing" if time_left() > 0 else "before the proof began"
+        earlier = "before the proof began" if (whole := _whole.get()) is None else whole.phase
+        self.phase = "preparing" if time_left() > 0 else earlier
         """The last one that began in time. Earlier specs may have used all of it."""
         self.observer = dataclasses.replace(outer, progress=self._advance, verdict=self._keep)
         self._outer = outer
         self._known: list[Result] = []
         self._start = time.monotonic()
+
+    @contextmanager
+    def enclosing(self) -> Iterator[Progress]:
+        """Follow all phases of the body, for its parts that begin too late. Yield the callback."""
+        token = _whole.set(self)
+        try:
+            with reporting(self._advance) as advance:
+                yield advance
+        finally:
+            _whole.reset(token)
 
     def _advance(self, done: int, total: int, text: str) -> None:
         if time_left() > 0:
