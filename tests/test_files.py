@@ -9,7 +9,7 @@ from types import SimpleNamespace
 
 import pytest
 from accordant.diagnostics import SpecError
-from accordant.emit.output import write_modules
+from accordant.emit.output import writing_modules
 from accordant_common import files
 from accordant_common.files import drafting, rewrite, write_atomically
 
@@ -101,6 +101,6 @@ def test_rewriting_keeps_the_mode_and_symbolic_links(path: Path) -> None:
 
 
 def test_no_module_is_replaced_unless_all_can_be_written(path: Path) -> None:
-    with pytest.raises(SpecError):
-        write_modules({path: "new", path / "below.py": "new"})
+    with pytest.raises(SpecError), writing_modules({path: "new", path / "below.py": "new"}):
+        pass
     assert contents(path.parent) == {"file": b"old"}

@@ -7,11 +7,15 @@ import signal
 import subprocess
 import sys
 import time
+from contextlib import redirect_stderr, redirect_stdout
 from pathlib import Path
+from typing import Any
 
 import pytest
+from accordant.command.main import main
+from accordant.pipeline import verify
 
-from tests.command.running import COMMAND, ROOT, environment, hear_interrupts, run_process
+from tests.command.running import COMMAND, ROOT, environment, hear_interrupts, run, run_process
 from tests.processes import children
 
 pytestmark = pytest.mark.ci
@@ -80,8 +84,38 @@ def test_a_disk_that_is_full(proofs: Path) -> None:
             check=False,
         )
     assert result.returncode == 2
-    assert result.stderr.startswith("accordant: ")
-    assert "Traceback" not in result.stderr
+    assert result.stderr == "accordant: standard output: No space left on device\n"
+
+
+@pytest.mark.ci
+@pytest.mark.skipif(not Path("/dev/full").exists(), reason="needs a device that is full")
+@pytest.mark.parametrize(
+    ("options", "full", "lost"),
+    [
+        ((), ("stdout",), "cannot write standard output"),
+        (("--json",), ("stdout",), "cannot write standard output"),
+        (("--junit", "/dev/full"), (), "--junit: cannot write /dev/full"),
+        ((), ("stdout", "stderr"), None),
+    ],
+    ids=["text", "json", "junit", "both streams"],
+)
+def test_a_build_without_its_report_keeps_the_old_module(
+    options: tuple[str, ...], full: tuple[str, ...], lost: str | None, proofs: Path
+) -> None:
+    assert run("build", "once.accord", "--unproved").code == 0
+    module = Path("generated/once.py")
+    module.write_text(old := module.read_text() + "# an earlier version\n")
+    command = [*COMMAND, "build", "once.accord", "--unproved", "--sarif", "other.json", *options]
+    with open("/dev/full", "w") as device:
+        streams = dict.fromkeys(("stdout", "stderr"), subprocess.PIPE) | dict.fromkeys(full, device)
+        result = subprocess.run(command, env=environment(proofs), text=True, check=False, **streams)
+    assert result.returncode == 2
+    assert (module.read_text(), [*module.parent.iterdir()]) == (old, [module])
+    assert "No space left on device" in Path("other.json").read_text()
+    if lost is not None:
+        assert (
+            result.stderr == f"accordant: {lost}: No space left on device; no module was written\n"
+        )
 
 
 @pytest.mark.slow
@@ -290,3 +324,22 @@ with interruptible():
         process.send_signal(signal.SIGCONT)
         process.communicate(b"\n", timeout=60)
     assert process.returncode == 0
+
+
+@pytest.mark.ci
+def test_a_note_stays_out_of_a_report_in_the_same_file(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    run_stages = verify.run_stages
+
+    def announcing(one: Any, options: Any, observer: Any, inference: float) -> Any:
+        report = run_stages(one, options, observer, inference)
+        observer.announce("note: still open")
+        return report
+
+    monkeypatch.setattr(verify, "run_stages", announcing)
+    with open("log", "w") as log, redirect_stdout(log), redirect_stderr(log):
+        assert main(["verify", "once.accord", "--no-cache", "--jobs", "1"]) == 0
+    _, report = Path("log").read_text().split("\nnote: still open\n")
+    assert report.startswith("once.accord: Once\n")
+    assert "one_value" in report

@@ -1,6 +1,8 @@
 """The functions of the API. Each checks its arguments, and imports and runs its pipeline."""
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
+from contextlib import ExitStack
+from functools import partial
 from pathlib import Path
 from types import ModuleType
 from typing import Any, Literal, cast
@@ -245,7 +247,9 @@ def build(
     settings = BuildSettings.of(locals())
     from accordant.pipeline.build import build as pipeline
 
-    return cast(BuildResult, run(pipeline, [_spec(spec)], settings, progress))
+    with ExitStack() as pending:
+        building = partial(pipeline, pending=pending)
+        return cast(BuildResult, run(building, [_spec(spec)], settings, progress))
 
 
 def validate(

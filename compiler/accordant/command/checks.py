@@ -2,10 +2,12 @@
 
 import sys
 from argparse import Namespace
-from collections.abc import Callable, Sequence
-from contextlib import AbstractContextManager
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import AbstractContextManager, contextmanager
+from functools import partial
 from typing import Any
 
+from accordant_common.command_line.streams import deferred_error
 from accordant_common.errors import without_passwords
 lazy from accordant_runtime.groups import is_label
 
@@ -52,12 +54,26 @@ def build(options: Namespace) -> int:
     """Run `accordant build`."""
     from accordant.pipeline.build import build
 
+    pending = options.publisher.pending
     with output(options, "build") as shown, interruptible(), _whole_command(options):
-        run(build, options.files, settings_of(settings.BuildSettings, options), shown)
+        chosen = settings_of(settings.BuildSettings, options)
+        run(partial(build, pending=pending), options.files, chosen, shown)
+    pending.enter_context(_printed_first())
     partly = [result.data["module"] for result in shown.results if is_partly_checked(result)]
     if partly and len(shown.results) > 1 and not options.json:
         print(f"warning: partly not rechecked or not validated: {', '.join(partly)}")
     return shown.exit_code
+
+
+@contextmanager
+def _printed_first() -> Iterator[None]:
+    """Raise `UsageError` after the body if output was lost. A reader that has left wants none."""
+    try:
+        yield
+    except UsageError as error:  # of another report; the printed one says `written`
+        raise UsageError(f"{error}; no module was written") from None
+    if (lost := deferred_error()) and not isinstance(lost, BrokenPipeError):
+        raise UsageError(f"cannot write {lost.filename}: {lost.strerror}; no module was written")
 
 
 def validate(options: Namespace) -> int:

@@ -81,7 +81,11 @@ def main(arguments: Sequence[str] | None = None) -> int:
         if os.environ.get("ACCORDANT_DEBUG"):
             raise
         discard(sys.stdout)
-        sys.stderr.write(f"accordant: {error}\n")
+        reason = f"{error.filename}: {error.strerror}" if error.filename else error
+        try:
+            print(f"accordant: {reason}", file=sys.stderr, flush=True)
+        except OSError:
+            discard(sys.stderr)
         return INPUT_ERROR
     except KeyboardInterrupt:
         sys.stderr.write("interrupted\n")

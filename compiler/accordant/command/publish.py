@@ -10,6 +10,7 @@ import argparse
 import os
 import sys
 from collections.abc import Callable, Iterable
+from contextlib import ExitStack
 from pathlib import Path
 
 from accordant.deadline import OutOfTime
@@ -26,7 +27,10 @@ FORMATS = ("junit", "sarif")
 
 
 class Publisher:
-    """Collects outcomes, and writes them in the formats that were asked for."""
+    """Collects outcomes, and writes them in the formats that were asked for.
+
+    `pending` has the work that is completed only after all reports have been written.
+    """
 
     def __init__(self, options: argparse.Namespace) -> None:
         """Begin the reports. Raises `UsageError` if one can't be written."""
@@ -38,6 +42,8 @@ class Publisher:
         self._annotate = bool(annotate)
         self._inputs = [*getattr(options, "files", ()), *_paths(options, "file", "module", "spec")]
         self.outcomes: list[Outcome] = []
+        self.pending = ExitStack()
+        self._annotated = 0
         if self._files:
             self._begin(options)
 
@@ -54,7 +60,8 @@ class Publisher:
         """Write all reports. Raises `UsageError` if one can't be written."""
         if self._annotate:
             # Where results go to another program, it is not to read these.
-            sys.stderr.write(annotate(self.outcomes, _root()))
+            sys.stderr.write(annotate(self.outcomes[self._annotated :], _root()))
+            self._annotated = len(self.outcomes)
         self._write(self.outcomes, exit_code)
 
     def _begin(self, options: argparse.Namespace) -> None:
@@ -75,7 +82,7 @@ class Publisher:
 
     def _write(self, outcomes: list[Outcome], exit_code: int, *, beginning: bool = False) -> None:
         subject = str(self._inputs[0]) if self._inputs else None
-        for name, path in self._files.items():
+        for name, path in [*self._files.items()]:
             try:
                 path.parent.mkdir(parents=True, exist_ok=True)
                 if beginning and _is_read_at_once(path):
@@ -83,6 +90,7 @@ class Publisher:
                 text = document(name, outcomes, exit_code, subject, _root())
                 path.write_text(text, encoding="utf-8", newline="\n")
             except OSError as error:
+                del self._files[name]  # the others are written again, with this error
                 reason = error.strerror or error
                 raise UsageError(f"--{name}: cannot write {path}: {reason}") from None
 
@@ -110,9 +118,12 @@ def run_published(run: Callable[[argparse.Namespace], int], options: argparse.Na
     """Run a command with a `Publisher` among its options, and write the reports at its end."""
     publisher = options.publisher = Publisher(options)
     if not publisher.wanted:
-        return run(options)
+        with publisher.pending:
+            return run(options)
     try:
-        code = run(options)
+        with publisher.pending:
+            code = run(options)
+            publisher.write(code)
     except BaseException as error:
         code, outcomes = _ending(error)
         publisher.add(outcomes)
@@ -121,7 +132,6 @@ def run_published(run: Callable[[argparse.Namespace], int], options: argparse.Na
         except UsageError as other:  # what has ended the command is still to be reported
             sys.stderr.write(f"accordant: {other}\n")
         raise
-    publisher.write(code)
     return code
 
 

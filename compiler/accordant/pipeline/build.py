@@ -3,6 +3,7 @@
 import os
 import shlex
 from collections.abc import Mapping, Sequence
+from contextlib import ExitStack
 from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
@@ -19,10 +20,11 @@ from accordant.emit import emit, module_name
 from accordant.emit.indexing.scans import scans
 from accordant.emit.interface.open_roles import anonymous_roles
 from accordant.emit.interface.upgrades import Previous, summary
-from accordant.emit.output import write_modules
+from accordant.emit.output import writing_modules
 from accordant.emit.scopes import renamed
 from accordant.errors import InternalError
 from accordant.frontend import Compiled, compile_within
+from accordant.heuristics import announcing_failures, optional
 from accordant.model.assumptions import statements
 from accordant.options.settings import BuildSettings, VerifySettings
 from accordant.pipeline.calls import Call, Extras, Warnings, worker_pool
@@ -54,8 +56,14 @@ BUILT: frozenset[Status] = frozenset(("proved", "as expected", "nothing claimed"
 _EMITTING = "generating the module"
 
 
-def build(paths: Sequence[Path], given: BuildSettings, call: Call) -> list[Build]:
-    """Build specs. No module is written unless all of them pass."""
+def build(
+    paths: Sequence[Path], given: BuildSettings, call: Call, pending: ExitStack
+) -> list[Build]:
+    """Build specs. No module is written unless all of them pass.
+
+    The modules replace the old ones when the caller leaves `pending` without an error. It first
+    writes its reports, so that there is no new module without them.
+    """
     settings, output, unproved, check = given.proof, given.output, given.unproved, given.check
     accounts = [Account(settings.timeout) for _ in paths]
     compiled = []
@@ -98,7 +106,7 @@ def build(paths: Sequence[Path], given: BuildSettings, call: Call) -> list[Build
     passes = not (wrong or refused) and all(module.passes for module in modules.values())
     if passes and not check:
         _check_targets(targets)
-        write_modules({path: module.text for path, module in modules.items()})
+        pending.enter_context(writing_modules({path: one.text for path, one in modules.items()}))
     results = []
     for path, module in modules.items():
         status = _compared(path, module) if check else "written" if passes else "not written"
@@ -131,19 +139,14 @@ def _report(
     known = known_names(one.model)
     sizes = ",".join(f"{name}={n}" for name, n in run.settings.size if name in known)
     verify, more = ("accordant", "verify", one.source.path), ("--size", sizes) * bool(sizes)
+    with announcing_failures(run.call.warn):
+        notes = _costs(one)
     document = Build(
         **spec_header(one, status),
         module=str(path),
         upgrades=[summary(entry) for entry in (proof.upgrades if proof else ())],
         limits=list(proof.limits if proof else ()),
-        notes=[
-            Growth("growth", g.role.type.name, g.variable.name, g.span.line, g.message)
-            for g in growing(one.protocol)
-        ]
-        + [
-            Growth("scan", n.service, n.variable, n.span.line, n.message)
-            for n in scans(one.protocol)
-        ],
+        notes=notes,
         open=list(undecided),
         next=[shlex.join((*verify, "--only", name, *more)) for name in undecided],
         validation=None if proof is None else described(checks, late),
@@ -159,6 +162,14 @@ def _report(
     objects = {"source": module.text, "checks": checks}
     run.call.report(document, Extras(warnings=Warnings.of(one.warnings), objects=objects))
     return document
+
+
+@optional("the advice on costs", list[Growth]())
+def _costs(one: Compiled) -> list[Growth]:
+    return [
+        Growth("growth", g.role.type.name, g.variable.name, g.span.line, g.message)
+        for g in growing(one.protocol)
+    ] + [Growth("scan", n.service, n.variable, n.span.line, n.message) for n in scans(one.protocol)]
 
 
 def _targets(paths: Sequence[Path], output: Path, compiled: list[Compiled]) -> dict[Path, Compiled]:

@@ -14,11 +14,20 @@ from typing import Any, TextIO, cast
 @contextmanager
 def errors_deferred() -> Iterator[None]:
     """Raise an error of standard output or standard error only when the body has ended."""
-    out, err = _Deferring(sys.stdout), _Deferring(sys.stderr)
+    out, err = _Deferring(sys.stdout, "standard output"), _Deferring(sys.stderr, "standard error")
     with redirect_stdout(cast(TextIO, out)), redirect_stderr(cast(TextIO, err)):
         yield
-    if error := out.error or err.error:
+        error = deferred_error()
+    if error:
         raise error
+
+
+def deferred_error() -> OSError | None:
+    """Flush both streams inside `errors_deferred`, and return the first error of either."""
+    streams = [one for one in (sys.stdout, sys.stderr) if isinstance(one, _Deferring)]
+    for stream in streams:
+        stream.flush()
+    return next((stream.error for stream in streams if stream.error), None)
 
 
 def discard(stream: TextIO) -> None:
@@ -30,8 +39,9 @@ def discard(stream: TextIO) -> None:
 class _Deferring:
     """A stream that remembers its first `error`, and discards all text from then on."""
 
-    def __init__(self, stream: TextIO) -> None:
+    def __init__(self, stream: TextIO, title: str) -> None:
         self._stream = stream
+        self._title = title
         self.error: OSError | None = None
 
     def __getattr__(self, name: str) -> Any:
@@ -53,5 +63,6 @@ class _Deferring:
         try:
             yield
         except OSError as error:
+            error.filename = self._title
             self.error = self.error or error
             discard(self._stream)
