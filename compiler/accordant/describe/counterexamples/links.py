@@ -37,12 +37,16 @@ type _Link = tuple[_Node, _Node]
 type _Message = tuple[str, Row]
 
 _ONLY_IF = "Declare it only if the real system guarantees it"
-_OUTSIDE = "Links between generated nodes do, but calls to an outside service do not"
+_OUTSIDE = f"{_ONLY_IF}. Links between generated nodes do, but calls to an outside service do not"
 _CAVEATS = {
     "at most once": f"{_OUTSIDE} if a client library or a proxy retries them",
     "fifo": f"{_OUTSIDE}, since a retry uses a new connection",
     "reliable": f"{_OUTSIDE}, since they can time out",
-    "clocks": "Generated code fires only armed timers, but other code may not cancel them in time",
+    "clocks": (
+        f"{_ONLY_IF}. Generated code fires only armed timers, but other code may not cancel them "
+        "in time"
+    ),
+    "durable": "Declare it if the value must survive a crash",
 }
 
 _REPAIRS = 24
@@ -65,12 +69,10 @@ class Exclusion:
     other: tuple[_Link, _Send] | None = None
 
     def __str__(self) -> str:
-        if self.declaration == "durable":
-            return f"{self.fault}; `durable` would exclude this execution."
-        words = self.declaration if self.declaration == "clocks" else f"network {self.declaration}"
+        network = "" if self.declaration in ("clocks", "durable") else "network "
         return (
-            f"{self.fault}; `{words}` would exclude this execution. "
-            f"{_ONLY_IF}. {_CAVEATS[self.declaration]}."
+            f"{self.fault}; `{network}{self.declaration}` would exclude this execution. "
+            f"{_CAVEATS[self.declaration]}."
         )
 
 
