@@ -2,8 +2,9 @@
 
 Each part has actions that are enabled wherever it would run, and that assert false under its name.
 Its own steps may be missing from the model: before its first step, the model has every execution.
-Further candidate lemmas say that a conjunct of such a guard never holds, as for a message that only
-those parts send. All of this is proved by one induction, from which whatever fails is dropped.
+Further candidate lemmas say that such a guard or one of its conjuncts never holds, as for a message
+that only those parts send. All of this is proved by one induction, from which whatever fails is
+dropped.
 """
 
 from collections.abc import Callable, Collection, Iterator, Sequence, Set
@@ -17,6 +18,7 @@ from accordant.model.term import (
     Term,
     conjunction,
     conjuncts,
+    equal,
     forall,
     free_variables,
     negation,
@@ -69,12 +71,14 @@ def unreachable(
 
 
 def _denials(actions: Sequence[Action]) -> Iterator[Property]:
-    """Yield that a conjunct about the state never holds, for each one in an asserting guard."""
+    """Yield that an asserting guard never holds, and the same of each of its tests of the state."""
     for action in (action for action in actions if action.assertions):
         parts = conjuncts(action.guard)
         rigid = [part for part in parts if not any(s.mutable for s in symbols_of(part))]
-        for part in (part for part in parts if part not in rigid):
-            case = _with_premises(part, rigid)
+        cases = [_with_premises(part, rigid) for part in parts if part not in rigid]
+        for own in (*cases, action.guard):
+            named = (equal(*one) for one in action.definitions_in(own).items())
+            case = conjunction((own, *named))
             variables = [one for one in action.parameters if one in free_variables(case)]
             yield Property("invariant", "", forall(variables, negation(case)))
 
