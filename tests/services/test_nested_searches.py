@@ -130,8 +130,8 @@ def random_calls(random, module, names, rounds):
         yield name, (*places, random.randint(-1, 2), choice(options), choice(flags))
 
 
-@pytest.mark.ci(only=["0"])
-@pytest.mark.slow(but=["0"])
+@pytest.mark.ci(only=["0", "1"])
+@pytest.mark.slow(but=["0", "1"])
 @pytest.mark.parametrize("seed", range(4))
 def test_random_searches_agree_with_scans(seed, engine, tmp_path):
     random = Random(seed)

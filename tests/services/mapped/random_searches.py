@@ -112,6 +112,12 @@ RELATIONS = (
     "is_ahead({card}.pos, {other}.lane)",
     "board[{card}.lane] = board[{other}.lane]",
 )
+# No index has two bounds, so the search around such a one is planned with it inside.
+NEIGHBOURS = (
+    "{c} != {o} and {card}.pos {sign} {other}.pos",
+    "{card}.lane = l and {c} != {o} and {card}.pos {sign} {other}.pos + 1",
+    "{card}.lane = {other}.lane and {c} != {o} and {card}.pos {sign} n",
+)
 NUMBERS = (
     "1",
     "{card}.pos",
@@ -184,6 +190,8 @@ class Scope:
 
     def selection(self) -> str:
         """Return a condition that often selects a group, so that a query answers its search."""
+        if len(self.rows) > 1 and self.random.random() < 0.4:
+            return f"({self.filled(NEIGHBOURS)})"
         condition = self.condition(1 if len(self.rows) > 1 else 2)
         if self.random.random() < 0.4:
             return condition
@@ -220,6 +228,17 @@ class Scope:
             )
         )
 
+    def inner_total(self) -> str:
+        """Return the inside of a sum whose only further search is in its filter or its summand."""
+        row, _ = self.inside()
+        inner = Scope(self.random, 1, (row,))
+        return self.random.choice(
+            (
+                f"{inner.filled(NUMBERS[:4])} for {row} in cards where {inner.truth_search()}",
+                f"{inner.number_search()} for {row} in cards where {inner.filled(GROUPS)}",
+            )
+        )
+
     def body(self) -> tuple[str, list[str]]:
         """Return the result type and the lines of an operation."""
         row, inner = self.inside()
@@ -229,6 +248,7 @@ class Scope:
         type_, *lines = self.random.choice(
             (
                 *(("int", f"return {self.number_search()}"),) * 5,
+                *(("int", f"return sum({self.inner_total()})"),) * 3,
                 ("bool", f"return {self.truth_search()}"),
                 ("set Id", f"return {chosen}"),
                 ("set int", f"return {numbers}"),
