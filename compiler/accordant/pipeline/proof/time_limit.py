@@ -40,7 +40,7 @@ class TimeLimit:
 
     def __init__(self, outer: Observer) -> None:
         earlier = "before the proof began" if (whole := _whole.get()) is None else whole.phase
-        self.phase = "preparing" if time_left() > 0 else earlier
+        self.phase: str = "preparing" if time_left() > 0 else earlier
         """The last one that began in time. Earlier specs may have used all of it."""
         self.observer = dataclasses.replace(outer, progress=self._advance, verdict=self._keep)
         self._outer = outer
