@@ -10,6 +10,7 @@ from accordant.describe.explore import exploration, unchecked
 from accordant.document import runs
 from accordant.errors import UsageError
 from accordant.frontend import Compiled, compile_within
+from accordant.heuristics import announcing_failures
 from accordant.model.system import Model
 from accordant.modelcheck.armed import preferring_armed, with_armed_timers
 from accordant.modelcheck.confirm import confirmed
@@ -65,7 +66,8 @@ def explore(path: Path, settings: ExploreSettings, call: Call) -> runs.Explorati
         )
         found = replace(found, found=better)
     confirmed(one.model, found.found)
-    document = exploration(one, found, _status(one, found, is_sized), operations, is_sized)
+    with announcing_failures(call.warn):
+        document = exploration(one, found, _status(one, found, is_sized), operations, is_sized)
     call.report(document, Extras(one.source, warnings))
     if found.found is not None:
         save(settings, one, [(found.found.name, found.found)], call.warn)
