@@ -82,7 +82,9 @@ ARGUMENTS = {
     "python -m benchmarks.ablation.rows": "tests/prove/integers/ledger.accord",
     "python -m benchmarks.refute": "limiter_broken",
     "python -m benchmarks.refute --flawed": "pn_counter_one_total",
-    "python -m benchmarks.refute --reported --jobs 1 --timeout 40": "gumroad_refund_webhook",
+    "python -m benchmarks.refute --reported --jobs 1 --seeds 1 --timeout 60": (
+        "pulsar_geo_replication"
+    ),
     "python -m benchmarks.operations": "variables --sizes 2",
     "python -m benchmarks.service_changes": "orders-operation",
     "python -m benchmarks.outlines": "elector",

@@ -35,6 +35,9 @@ LIMITS: Final = ("--jobs=1", "--search=10", "--timeout=900")
 RECHECK: Final = ("--recheck", "--timeout=120")
 """The checker may use up its time on a false proof that it cannot refute."""
 
+WITHOUT_SEARCH: Final = ("options/settings.py", "str, ...]] = ()", 'str, ...]] = ("search",)')
+"""A further edit. The search for a bug would refute many specs before the prover gets to them."""
+
 type Runner = Callable[[list[str], Path], tuple[int, str, str]]
 """Runs `accordant` in a directory, with the cache there; returns exit code, stdout and stderr."""
 
@@ -79,7 +82,7 @@ def mutants() -> dict[tuple[str, str], Mutant]:
 def edited(mutant: Mutant) -> dict[str, str] | None:
     """Return the new text of each file that a mutant changes; None if an edit does not apply."""
     texts: dict[str, str] = {}
-    for file, old, new in mutant.edits:
+    for file, old, new in (*mutant.edits, WITHOUT_SEARCH):
         if file not in texts and (SOURCE / file).exists():
             texts[file] = (SOURCE / file).read_text("utf-8")
         if texts.get(file, "").count(old) != 1:

@@ -4,7 +4,7 @@ from enum import StrEnum
 
 
 class Stage(StrEnum):
-    """What `verify`, `verify --from` and `infer` try, as `--profile` and `--skip` name it."""
+    """What `verify`, `verify --from` and `infer` try, as `--profile` names it."""
 
     SCENARIOS = "scenarios"
     """Check the scenarios that expect a violation."""
