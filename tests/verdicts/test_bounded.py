@@ -360,3 +360,9 @@ def test_small_parameters_are_tried_together():
         "protocol P\nparameter a: a <= 3\nparameter b: b <= 3\nrole N:\n    x: int = a + b\n"
     )
     assert len({scope.parameters for needed, scope in small_instances(model) if needed}) == 16
+
+
+@pytest.mark.slow
+def test_a_row_that_a_task_has_found_is_proved_to_exist():
+    result = accordant.verify(BOUNDED / "row_exists.accord", cache=False, jobs=1)
+    assert (claim_of(result)["status"], result.exit_code) == ("holds", 0)

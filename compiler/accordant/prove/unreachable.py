@@ -33,7 +33,7 @@ from accordant.verdict import Proved
 def unreachable(
     without: Callable[[Set[str]], Model],
     names: Collection[str],
-    candidates: Sequence[Property],
+    candidates: Sequence[Term],
     facts: Sequence[Axiom],
     cache: Cache | None,
     work: float,
@@ -45,11 +45,11 @@ def unreachable(
     """
     deadline = allowance(work)
     left = set(names)
-    guesses = (Property("invariant", "", one.formula) for one in candidates)
-    lemmas = dict(enumerate(dict.fromkeys((*guesses, *_denials(without(left).actions)))))
+    guesses = dict.fromkeys((*candidates, *denials(without(left).actions)))
+    lemmas = {n: Property("invariant", f"never {n}", one) for n, one in enumerate(guesses)}
     while left and deadline.remaining > 0:
         model = without(left)
-        claimed = {f"never {n}": replace(one, name=f"never {n}") for n, one in lemmas.items()}
+        claimed = {one.name: one for one in lemmas.values()}
         model = replace(model, properties=(*model.properties, *claimed.values()))
         answers = solve(
             work_of(model, facts, lemmas=False, only=claimed),
@@ -66,11 +66,11 @@ def unreachable(
         if not failed:
             break
         left -= failed
-        lemmas = {n: one for n, one in lemmas.items() if f"never {n}" not in failed}
+        lemmas = {n: one for n, one in lemmas.items() if one.name not in failed}
     return set()
 
 
-def _denials(actions: Sequence[Action]) -> Iterator[Property]:
+def denials(actions: Sequence[Action]) -> Iterator[Term]:
     """Yield that an asserting guard never holds, and the same of each of its tests of the state."""
     for action in (action for action in actions if action.assertions):
         parts = conjuncts(action.guard)
@@ -80,7 +80,7 @@ def _denials(actions: Sequence[Action]) -> Iterator[Property]:
             named = (equal(*one) for one in action.definitions_in(own).items())
             case = conjunction((own, *named))
             variables = [one for one in action.parameters if one in free_variables(case)]
-            yield Property("invariant", "", forall(variables, negation(case)))
+            yield forall(variables, negation(case))
 
 
 def _with_premises(part: Term, rigid: Sequence[Term]) -> Term:

@@ -37,7 +37,7 @@ type Check = Callable[[Mapping[str, int], Sequence[int], float], _Verdict]
 _AFTER_UNKNOWN: Final = 10.0
 """Once the instance for a branch was too large, the others get so much work each."""
 
-_HOPELESS: Final = 20
+_HOPELESS: Final = 12
 """With more values of a type, no limit on states is likely to be enough."""
 
 _LEAST_BUDGETS: Final = {REQUESTS: 2, CRASHES: 1}
@@ -108,14 +108,17 @@ def exercised(
         return verdict
     reason = "; ".join(cautions)
     if again is not None and missing:
-        reason = f"{reason}; there it is unknown: {again.reason}"
+        reason = f"{reason}; in a larger instance it is unknown: {again.reason}"
         # If neither time nor states were lacking, a still larger instance will hardly be finished.
         is_limited = again.out_of_time or again.cause is Cause.STATES
         cause = again.cause if again.is_at_limit else Cause.HANDLER_NOT_RUN
         smaller = () if is_limited else verdict.largest
-        if again.cause is Cause.STATES and any(n > _HOPELESS for s in scopes for _, n in s.sizes):
+        if again.cause is Cause.UNCONFIRMED:  # a smaller instance would only hide what was seen
+            return Unknown(reason, cause=again.cause)
+        if again.cause is Cause.STATES and missing[0] in code.branches:
             reason = f"{reason}; make the limit a `parameter`, or prove the claim"
-            return Unknown(reason, held=verdict, smaller=verdict.largest, cause=cause)
+            if any(size > _HOPELESS for scope in scopes for _, size in scope.sizes):
+                return Unknown(reason, held=verdict, smaller=verdict.largest, cause=cause)
         return Unknown(
             reason, again.options or options, again.out_of_time, verdict, smaller, cause=cause
         )
@@ -164,9 +167,8 @@ def _run_all(code: UnrunCode, larger: _LargerInstances, seed: int) -> None:
     ):
         larger.add(reached, are_reached=True)
         larger.check_each(reached)
-        # The failures of those may have left the prover no work for the others.
-        larger.dead |= set() if larger.found else code.unreachable(unknown(parts))
     if larger.found is None:
+        larger.dead |= code.unreachable(unknown(parts), derives=True)
         # The solver has smaller integers than the search, and finds the exact ones.
         larger.check_each(code.solved(larger.unrun(code.branches)))
 

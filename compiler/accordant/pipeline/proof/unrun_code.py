@@ -1,15 +1,16 @@
 """The handlers and branches that a model check has not run, and what is known of them."""
 
 from collections.abc import Collection, Mapping, Sequence, Set
+from contextlib import suppress
 from functools import cached_property
 from typing import Final
 
 from msgspec.structs import replace
 
 from accordant.cache import Cache
-from accordant.deadline import allowance
+from accordant.deadline import OutOfTime, allowance
 from accordant.heuristics import heuristic
-from accordant.model.system import Action, Axiom, Model
+from accordant.model.system import Action, Axiom, Model, Property
 from accordant.model.term import FALSE, conjunction, implication
 from accordant.modelcheck.armed import with_armed_timers
 from accordant.modelcheck.code_parts import Branch, asserting, branches, sensors
@@ -19,7 +20,9 @@ from accordant.modelcheck.instances.handler_sizes import small_violations
 from accordant.modelcheck.instances.scope import Scope
 from accordant.modelcheck.instances.solved_sizes import Need, need_of, solved_need
 from accordant.modelcheck.untimed import untimed
-from accordant.prove.unreachable import unreachable
+from accordant.prove.unreachable import denials, unreachable
+lazy from accordant.inference.derived.derivation import first_candidates
+lazy from accordant.inference.derived.flow import Flow
 
 _PROOF_WORK: Final = 5.0
 """The work for proving that the parts which have not run never do."""
@@ -53,12 +56,24 @@ class UnrunCode:
         self.handlers = [n for n, one in own.items() if n in mattering and not self._is_marked(one)]
         self.branches = branches(model, influence, claim)
 
-    def unreachable(self, names: Collection[str]) -> set[str]:
-        """Return those of some handlers and branches that are proved never to run."""
+    def unreachable(self, names: Collection[str], *, derives: bool = False) -> set[str]:
+        """Return those of some handlers and branches that are proved never to run.
+
+        If it `derives` lemmas from the code, it also knows that a row which a task has found stays.
+        """
         if not names:
             return set()
-        open_ = [one for one in self._model.properties if one.name not in self._proved]
-        return unreachable(self._without, names, open_, self._facts, self._cache, _PROOF_WORK)
+        guesses = [one.formula for one in self._model.properties if one.name not in self._proved]
+        if derives:
+            with heuristic("the derivation of lemmas"), suppress(OutOfTime):
+                sensing = self._without({*names})
+                # Some candidates are the preconditions of what is to be proved.
+                goals = (Property("invariant", "", one) for one in denials(sensing.actions))
+                model = replace(self._model, properties=(*self._model.properties, *goals))
+                flow = Flow(model, allowance(_PROOF_WORK), self._cache)
+                guesses += (one.formula for one in first_candidates(flow))
+        work = _PROOF_WORK * (2 if derives else 1)
+        return unreachable(self._without, names, guesses, self._facts, self._cache, work)
 
     def reached(self, wanted: Mapping[str, Branch], seed: int) -> dict[str, Need]:
         """Return the sizes and values with which the search for a bug takes some branches."""
