@@ -199,8 +199,9 @@ UNKNOWN = {
 @pytest.mark.parametrize("name", UNKNOWN)
 def test_what_could_not_fail_is_unknown_with_a_next_command(name, within_thresholds):
     text, reason = UNKNOWN[name]
+    sizes = ("--size", "Node=3") if "quantifier" in name or "trivial" in name else ()
     for _ in range(2):
-        code, claim = claim_of(text, "--cache=cache")
+        code, claim = claim_of(text, "--cache=cache", *sizes)
         assert (code, claim["status"]) == (3, "unknown")
         assert reason in claim["reason"]
     if "for ever" in name or "fill" in name:  # no size is enough
@@ -210,10 +211,10 @@ def test_what_could_not_fail_is_unknown_with_a_next_command(name, within_thresho
 
 
 @pytest.mark.slow
-def test_the_next_command_finds_the_bug(within_thresholds):
-    _, claim = claim_of(ONLY_WITH_FOUR)
-    assert f"next: {claim['next']}\n" in run("verify", "spec.accord").out
-    assert run(*shlex.split(claim["next"])[1:]).code == 1
+def test_a_claim_that_could_not_fail_is_checked_where_it_can(within_thresholds):
+    assert claim_of(ONLY_WITH_FOUR)[0] == 1
+    code, claim = claim_of(UNKNOWN["a possible that is trivial with few nodes"][0])
+    assert (code, [one["sizes"] for one in claim["instances"]]) == (0, ["4 Node"])
 
 
 HOLDS = {

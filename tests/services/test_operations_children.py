@@ -88,7 +88,7 @@ def test_a_relationship_without_a_foreign_key_refuses_deletions(file, link, conf
     docs = Docs(*LINKS[link]).create(file)
     if configured:
         docs.base.registry.configure()
-    with pytest.raises(ServiceError, match=r"\.related .* foreign key"):
+    with pytest.raises(ServiceError, match=r"\.(related|notes) .* foreign key"):  # either side
         docs.remove(file)
     assert sa.inspect(docs.models["Doc"]).configured == configured
     docs.base.registry.configure()

@@ -23,6 +23,7 @@ from accordant.model.term import INT, Sort, subterms, symbols_of
 from accordant.modelcheck.bmc.symbolic_search import SymbolicSearch
 from accordant.modelcheck.bmc.symbolic_unrolling import SymbolicUnrolling, with_free_parameters
 from accordant.modelcheck.code_parts import asserting
+from accordant.modelcheck.instances.needs import least_quorum, value_quorums
 from accordant.modelcheck.instances.scope import (
     CRASHES,
     REQUESTS,
@@ -55,13 +56,13 @@ class Need(NamedTuple):
 
 
 def solved_need(model: Model, sensors: Sequence[Action], work: float) -> Need | None:
-    """Return what one part needs, given its sensors; None if no state enables any of them."""
+    """Return what one part needs, given its sensors; None if nothing is known to enable one."""
     state_end = allowance(work / 2)
     found = None
     with suppress(OutOfTime):
         found = _least(_Enabling(model, sensors, state_end))
     if found is None:
-        return None
+        return _of_quorums(model, sensors)
     # A step mostly needs a value beyond those that it has stored.
     roomy = _grown(model, found.scope, [sort.name for sort in model.orders])
     larger = _grown(model, found.scope, sized_sorts(model))
@@ -77,6 +78,17 @@ def solved_need(model: Model, sensors: Sequence[Action], work: float) -> Need | 
         if execution := search.violation(sensors[0].handler, allowance(work / 2)):
             return need_of(model, sensors, execution.trace.states, execution.trace.steps, {})
     return need_of(model, sensors, [found.state], [found.step], dict(roomy.sizes))
+
+
+def _of_quorums(model: Model, sensors: Sequence[Action]) -> Need | None:
+    """Return the values for the quorums that some sensors test. The solver can list only few."""
+    read = {symbol for one in sensors for symbol in symbols_of(one.guard)}
+    quorums = [quorum for quorum in value_quorums(model) if quorum.met in read]
+    if (scope := next(_scopes(model, {}), None)) is None:
+        return None
+    sizes = sorted((quorum.of.name, least_quorum(quorum, scope) or 0) for quorum in quorums)
+    large = {name: size for name, size in sizes if size > _MOST_VOTERS}
+    return Need(Scope((*large.items(),), scope.parameters)) if large else None
 
 
 class _Solution(NamedTuple):

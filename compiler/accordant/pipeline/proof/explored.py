@@ -49,7 +49,9 @@ def before_passing(
             return found
         return limited(None, _Exercise(model, found, options).result)
     except OutOfTime:
-        late = Unknown(f"{LATE} in the search beyond these instances; raise --timeout")
+        late = Unknown(
+            f"{LATE} in the search beyond these instances; raise --timeout", cause=Cause.TIME
+        )
         return replace(found, ending="time", doubt=late)
 
 
@@ -86,7 +88,9 @@ class _Exercise:
             case Reachable():
                 return replace(found, ending="broken", found=verdict)
             case Unknown(out_of_time=True):
-                return replace(found, ending="time", doubt=Unknown(verdict.reason))
+                return replace(
+                    found, ending="time", doubt=Unknown(verdict.reason, cause=Cause.TIME)
+                )
             case Unknown():
                 return replace(found, doubt=verdict)
         return found
