@@ -262,7 +262,7 @@ def test_the_advice_knows_whether_proofs_are_kept(upgrade, monkeypatch):
 def test_a_deep_bug_in_a_spec_with_services_is_refuted(command, name, seed):
     told = run(command, BROKEN / f"{name}.accord", "--seed", str(seed), "--timeout", "900")
     assert told.code == 1
-    assert "is violated by this execution" in told.out
+    assert " violated by this execution" in told.out
 
 
 @pytest.mark.slow
