@@ -83,6 +83,7 @@ def exercised(
     # The sizes were enough for these parts, so some bound on executions is in their way.
     is_bounded = again is None and all(map(larger.allows, scopes))
     options = _option(model, covering(scopes) if scopes else Scope(())) if missing else ()
+    options = verdict.largest if missing and not scopes and verdict.largest else options
     cautions = []
     if reachable := [name for name in missing if name in larger.reached]:
         size = "longer executions than are checked" if is_bounded else f"`{' '.join(options)}`"

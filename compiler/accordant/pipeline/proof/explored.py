@@ -24,7 +24,7 @@ from accordant.modelcheck.explicit.exhaustive import (
 from accordant.modelcheck.instances.enumeration import LEAST
 from accordant.modelcheck.instances.handler_sizes import HandlerSizes
 from accordant.modelcheck.instances.needs import minimum_sizes
-from accordant.modelcheck.instances.scope import BUDGETS, Scope, sized_sorts
+from accordant.modelcheck.instances.scope import BUDGETS, Scope, size_option, sized_sorts
 from accordant.pipeline.proof.exercised import exercised
 from accordant.pipeline.proof.unrun_code import UnrunCode
 from accordant.verdict import Cause, Explored, Possible, Reachable, Unknown, joined
@@ -58,8 +58,8 @@ def before_passing(
 def _searched(model: Model, found: Exploration, options: ExploreOptions) -> Exploration:
     """Give the search for a bug its turn. Raises `OutOfTime`."""
     only, *others = found.visited
-    if options.sizes and not (others or only.missing or only.limited or only.stopped):
-        return found  # the search would keep to the given sizes, and so to the visited states
+    if options.sizes and not (others or only.missing):
+        return found  # all states with the given sizes were visited, and the verdict is about those
     search = Search(model, SearchOptions(seed=options.seed, sizes=options.sizes or {}))
     violation = search.find(claim_names(model), _WORK, _STEPS)
     if violation is not None:
@@ -109,7 +109,7 @@ class _Exercise:
             return found.found
         if found.ending == "interrupted":
             raise KeyboardInterrupt
-        if found.ending != "done" or found.unsure:
+        if found.ending != "done" or found.unsure or found.is_vacuous:
             return Unknown("that instance could not be fully explored", cause=Cause.TOO_LARGE)
         self._visited |= {one.scope: one for one in found.visited}
         return self._held(model, found)
@@ -127,7 +127,8 @@ class _Exercise:
                 self._unseen = {n: b for n, b in self._unseen.items() if n not in seen.visited.ran}
         ran = (self._code.branches.keys() - self._unseen.keys()).union(*(v.ran for v in whole))
         instances = (Explored(v.scope.describe(model), v.states, decides=True) for v in whole)
-        return Possible(tuple(instances), ran=tuple(sorted(ran)))
+        largest = size_option(model, max((one.scope for one in whole), key=lambda s: s.total))
+        return Possible(tuple(instances), ran=tuple(sorted(ran)), largest=largest)
 
 
 def _telling(whole: Sequence[Visited]) -> list[Scope]:
