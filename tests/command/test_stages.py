@@ -1,6 +1,5 @@
 """Each stage of a proof by itself: its budget, its time in the profile, and leaving it out."""
 
-import math
 import re
 from dataclasses import replace
 from functools import partial
@@ -200,9 +199,10 @@ def test_no_stage_overruns_its_budget(monkeypatch, name):
     state = first_state(one, options, infer_seconds=600)
 
     def done(engine):
-        """The search counts for itself what it does after all other engines."""
-        is_alone = engine.stage is Stage.SEARCH and state.search is not None
-        return state.search.work if is_alone else meter().done
+        """The search counts its work by itself."""
+        if engine.stage is not Stage.SEARCH:
+            return meter().done
+        return 0.0 if state.search is None else state.search.here.novelty.work
 
     def measured(engine, state):
         work, begun = done(engine), cpu_seconds()
@@ -212,7 +212,7 @@ def test_no_stage_overruns_its_budget(monkeypatch, name):
         assert seconds <= OVERRUN * (seconds_per_unit() * (work + 0.2) + compiling), engine.stage
 
     with budget(600):
-        run([replace(e, run=partial(measured, e), weight=math.inf) for e in ENGINES], state)
+        run([replace(e, run=partial(measured, e)) for e in ENGINES], state)
     assert state.report.status in ("proved", "not inductive", "unknown")
 
 

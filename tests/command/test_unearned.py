@@ -278,11 +278,11 @@ def test_each_spec_takes_the_sizes_that_it_has():
 @pytest.mark.slow
 def test_build_writes_no_module_and_names_what_is_open(within_thresholds):
     path = written(ONLY_WITH_FOUR + "safety few: forall n: Node: n.done implies total Node < 4\n")
-    told = run("build", path)
+    told = run("build", path, "--size=Node=3")
     assert told.code == 3
     assert "finishes is undecided" in told.out
     assert not Path("generated").exists()
-    result = accordant.build(path)
+    result = accordant.build(path, size={"Node": 3})
     assert (result.status, result.open, result.ok) == ("not written", ("finishes",), False)
     assert run("build", path, "--size=Node=4", "--output=refuted").code == 2
     assert not Path("refuted/spec.py").exists()

@@ -76,8 +76,9 @@ def test_an_instance_with_few_values_is_not_all_states(tmp_path: Path) -> None:
 @pytest.mark.slow
 def test_a_claim_can_fail_with_integers_of_radius_zero(tmp_path: Path) -> None:
     result = explored(tmp_path, DISTINCT, size="int=0")
-    assert (result.status, result.data["too_small_for"]) == ("holds", {})
+    assert [one["complete"] for one in result.data["instances"]] == [True]
     assert "needs at least" not in result.text
+    assert result.status == "refuted"  # the search before a pass has all integers
 
 
 @pytest.mark.parametrize("ending", ["time", "memory"])

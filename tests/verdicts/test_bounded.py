@@ -78,7 +78,8 @@ def watched(text):
     ],
 )
 def test_both_outcomes_of_a_comparison_are_watched(ready, comparison):
-    assert watched(batch(ready)) == [(comparison, 0, "FALSE"), (comparison, 0, "TRUE")]
+    found = [one for one in watched(batch(ready)) if one != ("amount[j] // 100", 0, "CUTS")]
+    assert found == [(comparison, 0, "FALSE"), (comparison, 0, "TRUE")]
 
 
 def test_each_comparison_of_a_membership_is_watched():
@@ -330,8 +331,11 @@ possible p: Hall.seated = {{}} and Hall.owed = 0 and Hall.queue = []
         ("owed := 1 if limit = some size(seated) else 0", "limit = some size(seated)", None),
         ("if not has(40): seated -= guest", "size(seated) >= n", 40),
         ("if size(seated) <= most(plan): seated -= guest", "size(seated) <= most(plan)", 40),
+        ("queue := (queue + [guest])[:owed]", "(queue + [guest])[:owed]", None),
+        ("owed := size(seated) % 40", "size(seated) % 40", 40),
+        ("owed := sum(1 for i in range(40) where i < len(queue))", "range(40)", 40),
     ],
-    ids=["slice", "min", "set", "option", "function", "conditional"],
+    ids=["slice", "min", "set", "option", "function", "conditional", "bound", "remainder", "range"],
 )
 def test_a_limit_is_watched_however_it_is_spelled(code, condition, limit):
     model = model_of(HALL.format(code=code))
@@ -343,12 +347,18 @@ def test_a_limit_is_watched_however_it_is_spelled(code, condition, limit):
 
 @pytest.mark.regression
 @pytest.mark.parametrize(
-    "claim", ["size(Desk.seated) <= Desk.most", "forall n: int: output Seat(n) implies n != 70"]
+    "claim",
+    [
+        "size(Desk.seated) <= Desk.most",
+        "forall n: int: output Seat(n) implies n != 70",
+        "Desk.left >= 0",
+    ],
 )
 def test_a_conclusion_with_a_limit_must_be_seen_to_fail_or_be_proved(claim):
     text = SEATS.replace("role", "output Seat(n: int)\nrole").partition("    on request")[0]
     model = model_of(
-        f"{text}    most: int = 70\n    on request Book(guest):\n        seated += guest\n"
+        f"{text}    most: int = 70\n    left: int = 70\n    on request Book(guest):\n"
+        "        seated += guest\n        left -= 1\n"
         f"        output Seat(size(seated))\nsafety fits: {claim}\n"
     )
     (branch,) = branches(model, influence_on(model, "safety"), "safety").values()
@@ -366,3 +376,26 @@ def test_small_parameters_are_tried_together():
 def test_a_row_that_a_task_has_found_is_proved_to_exist():
     result = accordant.verify(BOUNDED / "row_exists.accord", cache=False, jobs=1)
     assert (claim_of(result)["status"], result.exit_code) == ("holds", 0)
+
+
+def cases_of(name):
+    model = model_of((BOUNDED / f"{name}.accord").read_text("utf-8"))
+    (claim,) = model.possibilities
+    found = branches(model, influence_on(model, claim), claim).values()
+    return [(one.span.text, one.outcome.name) for one in found]
+
+
+@pytest.mark.regression
+def test_a_range_that_a_pick_can_use_up_is_watched():
+    assert ("port not in used", "REFUSES") in cases_of("ports")
+
+
+@pytest.mark.regression
+def test_a_function_is_watched_for_each_variable_that_it_is_called_with():
+    assert cases_of("one_limit_twice").count(("n <= 50", "FALSE")) == 2
+
+
+@pytest.mark.regression
+def test_a_quorum_of_unused_values_is_not_overlooked():
+    result = accordant.explore(BOUNDED / "quorum_of_unused_values.accord", size={"Signer": 3})
+    assert (result.status, bool(result.data["unsure"])) == ("unknown", True)

@@ -15,7 +15,7 @@ _NEVER: Final = {
     Outcome.TRUE: "was never true",
     Outcome.FALSE: "was never false",
     Outcome.REFUSES: "was never false",
-    Outcome.CUTS: "never reached its bounds",
+    Outcome.CUTS: "never reached its limit",
 }
 _NEVER_IN_LOOPS: Final = _NEVER | {
     Outcome.TRUE: "never had a further element",

@@ -13,7 +13,8 @@ which doubles their number for each variable.
 
 An opaque type does not run out of values either. Its unused values are all alike, so a formula is
 evaluated once more, with as many further ones as variables over them are in scope at once.
-Further sets also have further opaque elements.
+A variable for a quorum of them gets as many as form one. Further sets also have further opaque
+elements.
 """
 
 from collections import Counter
@@ -38,7 +39,7 @@ from accordant.finite.structure import Row, Structure, Value
 from accordant.model.formulas.forms import lift_conditionals, negation_normal, quantified, rebuild
 from accordant.model.layout import leaves
 from accordant.model.sorts import OpaqueSort, SetSort
-from accordant.model.system import Action, Model
+from accordant.model.system import Action, Model, QuorumLayout
 from accordant.model.term import (
     BOOL,
     INT,
@@ -64,6 +65,9 @@ SETS = 256
 _NESTED = 3
 """The most nested universal variables over further values; with more, the result is unknown."""
 
+_LARGEST_QUORUM, _LISTED = 200, 4096
+"""The most values, and the most sets of them, that are added for a quorum of opaque values."""
+
 
 class Unbounded:
     """A formula over `parameters`, to be evaluated in any state.
@@ -81,6 +85,7 @@ class Unbounded:
         self._more_opaque = more_opaque
         self._certain: dict[bool, _Certain] = {}
         self._further: dict[bool, list[Sort]] = {}
+        self._quorums: dict[bool, list[QuorumLayout]] = {}
 
     def __call__(self, state: Structure, *values: Value) -> bool | None:
         """Whether it holds for the values of the parameters; None if further ones may matter."""
@@ -90,7 +95,15 @@ class Unbounded:
             opaque = endless_opaque(self._model) if self._more_opaque else frozenset()
             self._certain[holds] = _Certain(self._model, normal, self._parameters, opaque)
             self._further[holds] = open_opaque(self._model, normal) if self._more_opaque else []
-        if further := self._further[holds]:
+            self._quorums[holds] = open_quorums(self._model, normal) if self._more_opaque else []
+        further = [*self._further[holds]]
+        for quorum in self._quorums[holds]:  # enough for one that has only further values
+            met = _met(state, quorum)
+            further += [quorum.of] * next(filter(met.of, range(_LARGEST_QUORUM)), _LARGEST_QUORUM)
+            size = len(state.carriers[quorum.of]) + further.count(quorum.of)
+            if size >= _LARGEST_QUORUM or (quorum in listed(self._model) and 2**size > _LISTED):
+                return None
+        if further:
             more = with_opaque_values(self._model, state, further)
             if self._reads_swept or bool(self._holds(more, *values)) != holds:
                 return None
@@ -111,6 +124,23 @@ def endless_opaque(model: Model) -> frozenset[Sort]:
     """
     opaque = frozenset(declaration.sort for declaration in model.sorts_of(OpaqueSort))
     return opaque - {model.call_sort}
+
+
+def open_quorums(model: Model, formula: Term) -> list[QuorumLayout]:
+    """Return the quorums of which one with further values may make a formula false.
+
+    The formula is in normal form.
+    """
+    universal = (p for p in subterms(formula) if isinstance(p, Quantified) and p.kind == "forall")
+    sorts = {variable.sort for one in universal for variable in one.variables}
+    return [one for one in model.quorums if one.sort in sorts and one.of in endless_opaque(model)]
+
+
+def _met(state: Structure, quorum: QuorumLayout) -> Met:
+    assert quorum.met is not None
+    met = state.relations[quorum.met]
+    assert isinstance(met, Met)
+    return met
 
 
 def open_opaque(model: Model, formula: Term) -> list[Sort]:
@@ -277,9 +307,7 @@ def with_opaque_values(model: Model, state: Structure, sorts: Iterable[Sort]) ->
         fixed = _constants_with(model, state, sort, element)
         state = extend(model, state, sort, element, constants=fixed)
         for quorum in (one for one in listed(model) if one.of == sort):
-            assert quorum.met is not None
-            met = state.relations[quorum.met]
-            assert isinstance(met, Met)
+            met = _met(state, quorum)
             for members in quorum_sets(quorum, state.carriers[sort], met.totals, met.parameters):
                 if element in members:
                     state = extend(model, state, quorum.sort, members)

@@ -274,7 +274,7 @@ class Branch(Placed, frozen=True):
 type Compared = tuple[tuple[Term, Span], ...]
 """The tests of integers, ordered values and quorums in some code or claim, with their places.
 
-A slice is listed too, since it tests its bounds.
+Slices, quotients and remainders are listed too, since each has a limit that it may never reach.
 """
 
 

@@ -38,13 +38,13 @@ from accordant.model.term import (
     ONE,
     TRUE,
     And,
+    Arithmetic,
     Implies,
     Not,
     Number,
     Or,
     Quantified,
     Sort,
-    Sum,
     Symbol,
     Term,
     Var,
@@ -71,7 +71,7 @@ class Outcome(Enum):
     TRUE = auto()
     FALSE = auto()
     REFUSES = auto()
-    CUTS = auto()  # a slice has some of a list's elements, but not all
+    CUTS = auto()  # a slice or range leaves something out, or a number reaches its divisor
 
 
 class _Test(NamedTuple):
@@ -93,7 +93,8 @@ class Branch(NamedTuple):
     A procedure's branch counts for each `caller` by itself. The steps of tasks have no such name,
     since they are full of copies of one `if`. Derived models lose track of comparisons, so the
     branch of one has its `tests` with it. For `part`, see `Occurrence`. It counts by itself for
-    each of its `limits`, as when a function is called with 1 and with 40.
+    each of its `limits`, as when a function is called with 1 and with 40, and likewise for each set
+    of variables that it `reads`.
     """
 
     span: Span
@@ -102,6 +103,7 @@ class Branch(NamedTuple):
     caller: str = ""
     part: int = 0
     limits: frozenset[Hashable] = frozenset()
+    reads: frozenset[Symbol] = frozenset()
     tests: tuple[_Test, ...] = ()
 
 
@@ -128,7 +130,7 @@ def branches(model: Model, influence: Influence, claim: Subject = None) -> dict[
         compared.setdefault(branch, {})[test] = None
     limits = defaultdict[Hashable, set[Hashable]](set)
     for one in compared:
-        limits[one.span, one.role, one.caller].add((one.part, one.limits))
+        limits[one.span, one.role, one.caller].add((one.part, one.limits, one.reads))
     places = {(one.span, one.role, one.caller) for one in written}
     repeated = {place for place in places if len(limits[place]) == 1}
     others = (
@@ -174,7 +176,7 @@ def _compared_in(
     readings = timed_parameters(action, timed)
     seen: set[Term] = set()
     for within, occurrences in sources:
-        for one in (case for whole in occurrences for case in whole.cases()):
+        for whole, one in _with_cases(occurrences):
             read = action.unfolded(one.formula)
             is_timed = any(
                 symbols_of(term) & timed or free_variables(term) & readings for term in read
@@ -183,9 +185,11 @@ def _compared_in(
             key = rename(forall(one.rounds, _tested(one.formula)), numbered("~"), {})
             if not is_timed and key not in seen and variables_in(read) <= mattering:
                 seen.add(key)
-                limits = _limits(model, read)
+                limits, reads = _limits(model, read), _reads(model, action.unfolded(whole.formula))
                 for outcome, test in _outcomes(model, one, bool(limits)):
-                    branch = Branch(one.span, outcome, *_place(model, action), one.part, limits)
+                    branch = Branch(
+                        one.span, outcome, *_place(model, action), one.part, limits, reads
+                    )
                     yield branch, _Test(handler_name(action), test, one.rounds, within)
 
 
@@ -200,12 +204,16 @@ def _compared_by(model: Model, claim: Subject) -> Iterator[tuple[Branch, _Test]]
             found += finder.occurrences(term, claim.variables)
     for own in model.properties if claim == "safety" else ():
         found += Finder(own.compared).occurrences(own.formula, claimed=True)
-    for one in (case for whole in found for case in whole.cases()):
+    for whole, one in _with_cases(found):
         if symbols_of(one.formula).isdisjoint(timed_symbols(model)):
-            limits = _limits(model, [one.formula])
+            limits, reads = _limits(model, [one.formula]), _reads(model, [whole.formula])
             for outcome, test in _outcomes(model, one, bool(limits)):
-                branch = Branch(one.span, outcome, "", part=one.part, limits=limits)
+                branch = Branch(one.span, outcome, "", part=one.part, limits=limits, reads=reads)
                 yield branch, _Test(None, test, one.rounds)
+
+
+def _with_cases(found: Iterable[Occurrence]) -> Iterator[tuple[Occurrence, Occurrence]]:
+    return ((one, case) for one in found for case in one.cases())
 
 
 def _limits(model: Model, terms: Sequence[Term]) -> frozenset[Hashable]:
@@ -222,10 +230,19 @@ def _limits(model: Model, terms: Sequence[Term]) -> frozenset[Hashable]:
     return frozenset((*numbers, *fixed, *[("values", count)] * (count > 1)))
 
 
+def _reads(model: Model, terms: Sequence[Term]) -> frozenset[Symbol]:
+    """Return the variables in some terms. Those of tasks differ among the copies of one line."""
+    own = {(task.role, name) for task in model.tasks for name in task.variables}
+    own |= {("", name) for task in model.tasks for name in task.mailbox}
+    return frozenset(one for one in variables_in(terms) if (one.holder, one.declared) not in own)
+
+
 def _tested(term: Term) -> Term:
-    """Return a comparison, or for a slice, that it `CUTS`."""
+    """Return a comparison; for a slice or a division, that it `CUTS`."""
     if term.sort == BOOL:
         return term
+    if isinstance(term, Arithmetic):
+        return at_most(term.right, term.left)
     kept, whole = length(term), length(children(term)[0])
     return conjunction((at_most(ONE, kept), negation(at_most(whole, kept))))
 
@@ -233,23 +250,27 @@ def _tested(term: Term) -> Term:
 def _outcomes(model: Model, one: Occurrence, has_limits: bool) -> Iterator[tuple[Outcome, Term]]:
     """Yield the outcomes that a check has to see.
 
-    No check that passes sees a safety claim's conclusion fail. But one with a limit or a sum may
-    hold only because the instance is too small for it. So it has to fail where its premises do not
-    hold, or else be proved.
+    No check that passes sees a safety claim's conclusion fail. But one that counts may hold only
+    because the instance is too small for it. So it has to fail where its premises do not hold, or
+    else be proved.
     """
     computed = computed_sorts(model)
     if one.formula.sort != BOOL:
-        cutting = one._replace(formula=_tested(one.formula)).test(True, computed)
-        yield from [(Outcome.CUTS, cutting)] if has_limits and cutting is not None else []
+        if (cutting := one._replace(formula=_tested(one.formula)).test(True, computed)) is not None:
+            yield Outcome.CUTS, cutting
         return
     for outcome in (True, False):
         test = one.test(outcome, computed)
         if one.claimed is not None:
-            has_sum = any(isinstance(part, Sum) for part in subterms(one.formula))
+            counts = has_limits or any(part.sort == INT for part in subterms(one.formula))
             # Where only the premises read the state, the conclusion alone always can fail.
             alone = one._replace(reached=TRUE) if variables_in([one.formula]) else one
-            is_due = outcome != one.claimed and (has_limits or has_sum)
+            is_due = counts and outcome != one.claimed
             test = (alone.test(outcome, computed) or test) if is_due else None
+        elif test is None and has_limits and not outcome:  # it is the end of a range
+            beyond = one.first_excluded()
+            if beyond and (cutting := beyond.test(True, computed)) is not None:
+                yield Outcome.CUTS, cutting
         if test is not None:
             yield Outcome.TRUE if outcome else Outcome.FALSE, test
 
@@ -337,6 +358,14 @@ def _ways(model: Model, action: Action) -> Iterator[_Way]:
         ):
             branch = Branch(span, Outcome.REFUSES, *place)
             yield _Way(branch, _guard_before(action, part), negation(part))
+    for choice in (one for one in action.choices if one.kind == "pick"):
+        own = [part for part in parts if not free_variables(part).isdisjoint(choice.variables)]
+        is_plain = action.unfolded(*own) == (*own,) and any(v.sort == INT for v in choice.variables)
+        spans = [span for part, span in action.conditions if part in own]
+        if is_plain and spans:  # a range of integers can be used up
+            candidate = rename(exists(choice.variables, conjunction(own)), numbered("picked "), {})
+            others = conjunction(part for part in parts if part not in own)
+            yield _Way(Branch(spans[-1], Outcome.REFUSES, *place), others, negation(candidate))
 
 
 def _may_count(term: Term) -> bool:

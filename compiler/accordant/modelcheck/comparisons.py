@@ -16,7 +16,9 @@ from accordant.model.formulas.substitute import bound_variables
 from accordant.model.system import Compared
 from accordant.model.term import (
     INT,
+    ONE,
     And,
+    Arithmetic,
     AtMost,
     Equal,
     Implies,
@@ -32,9 +34,11 @@ from accordant.model.term import (
     Symbol,
     Term,
     Var,
+    arithmetic,
     children,
     conjunction,
     conjuncts,
+    equal,
     free_variables,
     negation,
     subterms,
@@ -47,6 +51,7 @@ class Occurrence(NamedTuple):
 
     `part`: its number from 1, if that place makes several, as `x in 5..9` does; else 0.
     `claimed`: the outcome without which a safety claim is violated there, unless it is a premise.
+    `beside`: the later operands of the `and` that it stands in.
     """
 
     span: Span
@@ -55,6 +60,7 @@ class Occurrence(NamedTuple):
     reached: Term
     rounds: tuple[Var, ...]
     claimed: bool | None = None
+    beside: tuple[Term, ...] = ()
 
     def cases(self) -> Iterator[Occurrence]:
         """Yield it once for each value that a conditional operand can have, such as a limit."""
@@ -69,6 +75,17 @@ class Occurrence(NamedTuple):
             formula = own if atom is self.formula else negation(own)
             reached = conjunction((self.reached, condition))
             yield from self._replace(formula=formula, reached=reached).cases()
+
+    def first_excluded(self) -> Occurrence | None:
+        """Return that a bound excludes the next integer, which the other conditions allow."""
+        match self.formula:
+            case Not(operand=AtMost(left=left, right=right)):
+                boundary = equal(left, right)
+            case AtMost(left=left, right=right):
+                boundary = equal(left, arithmetic("+", right, ONE))
+            case _:
+                return None
+        return self._replace(formula=conjunction((boundary, *self.beside)))
 
     def test(self, outcome: bool, computed: Set[Sort]) -> Term | None:
         """Return when it has an outcome; None if that would range over all integers or lists."""
@@ -120,17 +137,26 @@ class Finder:
             yield from self._within(renamed, (), (*rounds.values(),), claimed)
 
     def _within(
-        self, term: Term, reached: tuple[Term, ...], rounds: tuple[Var, ...], claimed: bool | None
+        self,
+        term: Term,
+        reached: tuple[Term, ...],
+        rounds: tuple[Var, ...],
+        claimed: bool | None,
+        beside: tuple[Term, ...] = (),
     ) -> Iterator[Occurrence]:
         if type(term) in self._kinds and (place := self._place(term)) is not None:
             formula = term if place.is_positive else negation(term)
             outcome = None if claimed is None else claimed == place.is_positive
-            yield Occurrence(place.span, place.part, formula, conjunction(reached), rounds, outcome)
+            yield Occurrence(
+                place.span, place.part, formula, conjunction(reached), rounds, outcome, beside
+            )
         if isinstance(term, Quantified | Sum | Join):
             rounds += term.variables
         for child, conditions in _evaluated(term):
             own = None if claimed is None else _claimed(term, child, claimed)
-            yield from self._within(child, (*reached, *conditions), rounds, own)
+            later = term.operands[len(conditions) + 1 :] if isinstance(term, And) else ()
+            later = beside if isinstance(term, Not) else later
+            yield from self._within(child, (*reached, *conditions), rounds, own, later)
 
     def _place(self, term: Term) -> _Place | None:
         sides = _sides(term)
@@ -154,7 +180,7 @@ def _limits(term: Term) -> Hashable:
 
 
 def _kind(term: Term) -> Hashable:
-    return term.operator if isinstance(term, Operation) else type(term)
+    return term.operator if isinstance(term, Operation | Arithmetic) else type(term)
 
 
 def _shape(term: Term) -> Hashable:

@@ -1,5 +1,7 @@
 """Which quorums of non-node values must be enumerated, because counting does not suffice."""
 
+from functools import lru_cache
+
 from accordant.finite.fast.normal_form import Normalizer
 from accordant.model.formulas.membership import mentioned
 from accordant.model.formulas.substitute import bound_variables
@@ -11,6 +13,11 @@ def listed(model: Model) -> tuple[QuorumLayout, ...]:
     """Return the quorums of non-node values for which some formula needs the sets themselves."""
     if all(quorum.met is None for quorum in model.quorums):
         return ()
+    return _listed(model)
+
+
+@lru_cache(maxsize=16)
+def _listed(model: Model) -> tuple[QuorumLayout, ...]:
     quantified: set[Sort] = set()
     for formula in mentioned(model):
         normalizer = Normalizer(counting=True)

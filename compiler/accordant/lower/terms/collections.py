@@ -97,7 +97,12 @@ def lower_data(scope: Context, node: Data) -> SymbolicValue:
             )
         case checked.Interval():
             low, high = scope.term(node.start), scope.term(node.stop)
-            return SetValue(scope.shapes.of(types.INT), lambda row: between(low, row[0], high))
+
+            def contains(row: Columns) -> Term:
+                scope.compared.setdefault(negation(at_most(high, row[0])), node.span)
+                return between(low, row[0], high)
+
+            return SetValue(scope.shapes.of(types.INT), contains)
         case checked.ListOf():
             sort = _sort(scope, node.type)
             with scope.ranging((node.each,), node.condition, positions=True) as (places, within):

@@ -17,6 +17,7 @@ def lower_division(scope: Context, node: checked.Arithmetic) -> Term:
     if not isinstance(divisor, Number) or divisor == ZERO:
         scope.need(DIVISOR, scope.unknown(negation(equal(divisor, ZERO))), node.span)
     by_positive = arithmetic(node.operator, dividend, divisor)
+    scope.compared.setdefault(by_positive, node.span)
     by_negative = arithmetic(node.operator, _negated(dividend), _negated(divisor))
     if node.operator == "%":
         by_negative = _negated(by_negative)

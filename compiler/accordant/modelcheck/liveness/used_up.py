@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from functools import cached_property
 
 from accordant.finite.structure import Structure, Value
-from accordant.finite.unbounded import Unbounded, open_opaque
+from accordant.finite.unbounded import Unbounded, open_opaque, open_quorums
 from accordant.model.formulas.forms import lift_conditionals, negation_normal
 from accordant.model.system import Model
 from accordant.model.term import Term, Var
@@ -20,7 +20,8 @@ class UsedUp:
 
     def __init__(self, model: Model, goal: Term, parameters: Sequence[Var] = ()) -> None:
         self._given = model, goal, parameters
-        self.sorts = open_opaque(model, negation_normal(lift_conditionals(goal)))
+        normal = negation_normal(lift_conditionals(goal))
+        self.sorts = [*open_opaque(model, normal), *(q.of for q in open_quorums(model, normal))]
 
     @cached_property
     def _goals(self) -> tuple[Unbounded, Unbounded]:

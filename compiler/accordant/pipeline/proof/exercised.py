@@ -82,8 +82,7 @@ def exercised(
     scopes = [larger.needs[name].scope for name in missing if name in larger.needs]
     # The sizes were enough for these parts, so some bound on executions is in their way.
     is_bounded = again is None and all(map(larger.allows, scopes))
-    options = _option(model, covering(scopes) if scopes else Scope(())) if missing else ()
-    options = verdict.largest if missing and not scopes and verdict.largest else options
+    options = _option(model, covering(scopes) if scopes else Scope(()), verdict) if missing else ()
     cautions = []
     if reachable := [name for name in missing if name in larger.reached]:
         size = "longer executions than are checked" if is_bounded else f"`{' '.join(options)}`"
@@ -251,10 +250,11 @@ def _within_budgets(need: Need, verdict: Possible) -> Need:
     return need._replace(scope=Scope(sizes, need.scope.parameters))
 
 
-def _option(model: Model, scope: Scope) -> tuple[str, str]:
-    """Return the option for an instance. If nothing can grow, it names a single role."""
+def _option(model: Model, scope: Scope, held: Possible) -> tuple[str, str]:
+    """Return the option for an instance; or else for the largest so far, or for a single role."""
     lists = {one.sort.name for one in model.sorts_of(ListSort)}
     flag, sizes = size_option(model, scope, {n: size for n, size in scope.sizes if n in lists})
+    sizes = sizes or "".join(held.largest[1:])
     roles = (*model.singles, *(role for role, _ in model.role_sorts()))
     return flag, sizes or f"{roles[0].name}={1 if model.singles else 2}"
 
