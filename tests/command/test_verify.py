@@ -202,18 +202,19 @@ def test_delays_that_contradict_what_is_assumed(work: Path) -> None:
     assert run("verify", "right.accord").code == 0
 
 
-@pytest.mark.slow
+@pytest.mark.ci
 def test_an_execution_comes_with_its_constants() -> None:
     result = run("verify", SPECS / "const_hidden.accord", "--save-executions", "found")
     assert result.code == 1
-    assert "n1.mode = Solo; n1.boss = n2;" in " ".join(result.out.split())
     (report,) = json.loads(run("verify", SPECS / "const_hidden.accord", "--json").out)
     execution = report["properties"][0]["execution"]
-    assert execution["constants"]["n1.mode"] == "Solo"
+    node = execution["steps"][-1]["node"]
+    boss = execution["constants"][f"{node}.boss"]
+    assert f"{node}.mode = Solo; {node}.boss = {boss}" in " ".join(result.out.split())
+    assert boss != node
     assert execution["parameters"] == {}
     (saved,) = Path("found").iterdir()
-    constants = json.loads(saved.read_text())["constants"]
-    assert constants["n1"]["boss"] == "n2"
+    assert json.loads(saved.read_text())["constants"][node]["boss"] == boss
 
 
 @pytest.mark.slow

@@ -2,18 +2,20 @@
 
 from collections import Counter
 from collections.abc import Iterable, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
+from itertools import islice, product
 from random import Random
 from typing import cast
 
 from accordant.deadline import Deadline, spend
+from accordant.finite.domains.collections import collection_sorts, computed_sorts
 from accordant.finite.domains.rigid import constants
 from accordant.finite.evaluate import evaluate
 from accordant.finite.steps.successors import initial_structure
-from accordant.finite.structure import Structure
+from accordant.finite.structure import Row, Structure, Value
 from accordant.model.sorts import SetSort
 from accordant.model.system import Model
-from accordant.model.term import INT, symbols_of
+from accordant.model.term import BOOL, INT, Symbol, symbols_of
 from accordant.modelcheck.instances.initial_states import starts
 from accordant.modelcheck.instances.scenario_carriers import small_sets
 from accordant.modelcheck.instances.scope import Scope, carriers
@@ -22,6 +24,9 @@ from accordant.verdict import Step
 
 _DOUBTS = 3
 """After so many violations that only the end of an instance causes, a claim is dropped there."""
+
+_MOST_ROWS = 64
+"""So many rows of a constant set are drawn."""
 
 _START, _ROW = 1e-3, 1e-6
 """The work of an initial state, and of each of its rows."""
@@ -78,17 +83,44 @@ def initial_states(model: Model, scope: Scope, deadline: Deadline) -> list[Struc
 
 
 def with_drawn_constants(model: Model, start: Structure, inputs: Inputs, rng: Random) -> Structure:
-    """Return an initial state with other integer constants, as far as the axioms allow.
+    """Return an initial state with other constants, as far as the axioms allow.
 
-    Besides the spec's assumptions, these say that the fields of a union's other cases are blank.
+    The initial states of an instance have only the first few combinations of them. Besides the
+    spec's assumptions, the axioms say that the fields of a union's other cases are blank.
     """
     drawn = start
-    for symbol in (s for s in constants(model) if s.result == INT and s.kind != "start"):
+    faulty = {byzantine.faulty for byzantine in model.byzantine}
+    unlisted = collection_sorts(model)
+    for symbol in constants(model):
+        if symbol.kind == "start" or symbol in faulty or symbol.result in unlisted:
+            continue
         assumed = [one.formula for one in model.axioms if symbol in symbols_of(one.formula)]
-        for row in (row for row in sorted(start.functions[symbol], key=repr) if rng.random() < 0.7):
-            known, near = cast(int, start.functions[symbol][row]), inputs.constant()
-            table = {**drawn.functions[symbol], row: rng.choice((near, known + near, 2 * known))}
-            other = Structure(drawn.carriers, drawn.relations, {**drawn.functions, symbol: table})
+        for row in (row for row in _rows(model, start, symbol) if rng.random() < 0.7):
+            other = _with_drawn_row(drawn, symbol, row, inputs, rng)
             spend(_START / 10)
             drawn = other if all(evaluate(formula, other, {}) for formula in assumed) else drawn
     return start if drawn is start else initial_structure(model, drawn)
+
+
+def _rows(model: Model, start: Structure, symbol: Symbol) -> list[Row]:
+    if symbol.result != BOOL:
+        return sorted(start.functions[symbol], key=repr)
+    if not computed_sorts(model).isdisjoint(symbol.arguments):
+        return []
+    return [*islice(product(*(start.carriers[sort] for sort in symbol.arguments)), _MOST_ROWS)]
+
+
+def _with_drawn_row(
+    state: Structure, symbol: Symbol, row: Row, inputs: Inputs, rng: Random
+) -> Structure:
+    if symbol.result == BOOL:
+        rows = frozenset(state.relations[symbol]) ^ {row}
+        return replace(state, relations={**state.relations, symbol: rows})
+    value: Value
+    if symbol.result == INT:
+        known, near = cast(int, state.functions[symbol][row]), inputs.constant()
+        value = rng.choice((near, known + near, 2 * known))
+    else:
+        value = rng.choice(state.carriers[symbol.result])
+    table = {**state.functions[symbol], row: value}
+    return replace(state, functions={**state.functions, symbol: table})
