@@ -82,6 +82,19 @@ def test_both_outcomes_of_a_comparison_are_watched(ready, comparison):
     assert found == [(comparison, 0, "FALSE"), (comparison, 0, "TRUE")]
 
 
+def test_a_quotient_of_literals_is_no_condition():
+    assert watched(batch("open").replace("amount[job] := n", "amount[job] := 600 // 100")) == []
+    found = watched(batch("{j in open where amount[j] < 600 // 100}"))
+    assert [outcome for *_, outcome in found] == ["FALSE", "TRUE"]
+
+
+def test_a_membership_is_not_confused_with_other_symbols():
+    model = model_of((BOUNDED.parents[2] / "specs/timed_lease.accord").read_text("utf-8"))
+    for claim in ("safety", *model.eventualities):
+        found = branches(model, influence_on(model, claim), claim).values()
+        assert "CUTS" not in {one.outcome.name for one in found}
+
+
 def test_each_comparison_of_a_membership_is_watched():
     found = watched(batch("{j in open where amount[j] not in {70, 80}}"))
     assert [(part, outcome) for _, part, outcome in found] == [

@@ -7,7 +7,7 @@ those that keep an index within its list, are not on the list.
 """
 
 from collections.abc import Hashable, Iterator, Sequence, Set
-from typing import NamedTuple
+from typing import Final, NamedTuple
 
 from accordant.diagnostics import Span
 from accordant.finite.fast.bounds import is_determined, spans
@@ -15,9 +15,11 @@ from accordant.model.formulas.forms import numbered, rename
 from accordant.model.formulas.substitute import bound_variables
 from accordant.model.system import Compared
 from accordant.model.term import (
+    BOOL,
     INT,
     ONE,
     And,
+    Apply,
     Arithmetic,
     AtMost,
     Equal,
@@ -44,6 +46,8 @@ from accordant.model.term import (
     subterms,
     symbols_of,
 )
+
+_CUTTING: Final = ("slice", "//", "%")
 
 
 class Occurrence(NamedTuple):
@@ -112,6 +116,8 @@ class Finder:
         self._alike: dict[Hashable, _Place] = {}
         self._open: list[tuple[Term, _Place]] = []
         atoms = [(one.operand if isinstance(one, Not) else one, one, at) for one, at in compared]
+        # Lowering may have simplified a slice or a quotient to any other term.
+        atoms = [one for one in atoms if one[0].sort == BOOL or _kind(one[0]) in _CUTTING]
         for atom, formula, span in atoms:
             # The calls of a function compare other variables at the same place, with equal numbers.
             kinds = [*dict.fromkeys(_limits(other) for other, _, at in atoms if at == span)]
@@ -180,7 +186,13 @@ def _limits(term: Term) -> Hashable:
 
 
 def _kind(term: Term) -> Hashable:
-    return term.operator if isinstance(term, Operation | Arithmetic) else type(term)
+    match term:
+        case Operation() | Arithmetic():
+            return term.operator
+        case Apply():
+            return term.symbol
+        case _:
+            return type(term)
 
 
 def _shape(term: Term) -> Hashable:
