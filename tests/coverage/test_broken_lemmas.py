@@ -229,22 +229,25 @@ def test_the_search_continues_from_the_states_of_a_scenario():
 DEAD_HANDLER = """\
 protocol Docs
 request Submit
+request Archive
 request Reset
 request Delete(is_owner: bool)
 role Forum single never crashes:
     submitted: bool
     published: bool
+    archived: bool
     deleted: bool
     timer publish
     on request Submit when not submitted:
         submitted := true
         arm publish
     on timeout publish when submitted: published := true
-    on request Reset when published and not submitted:
+    on request Archive when published: archived := true
+    on request Reset when archived and not submitted:
         disarm publish
         unreachable
     on request Delete(is_owner) when is_owner: deleted := true
-safety ordered: Forum.published implies Forum.submitted
+safety ordered: Forum.published or Forum.archived implies Forum.submitted
 eventually appears: Forum.submitted leads to Forum.published
 """
 
