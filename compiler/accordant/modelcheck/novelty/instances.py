@@ -10,7 +10,7 @@ from typing import cast
 from accordant.deadline import Deadline, spend
 from accordant.finite.domains.collections import collection_sorts, computed_sorts
 from accordant.finite.domains.rigid import constants
-from accordant.finite.evaluate import evaluate
+from accordant.finite.evaluate import carrier, evaluate
 from accordant.finite.steps.successors import initial_structure
 from accordant.finite.structure import Row, Structure, Value
 from accordant.model.sorts import SetSort
@@ -107,7 +107,7 @@ def _rows(model: Model, start: Structure, symbol: Symbol) -> list[Row]:
         return sorted(start.functions[symbol], key=repr)
     if not computed_sorts(model).isdisjoint(symbol.arguments):
         return []
-    return [*islice(product(*(start.carriers[sort] for sort in symbol.arguments)), _MOST_ROWS)]
+    return [*islice(product(*(carrier(start, sort) for sort in symbol.arguments)), _MOST_ROWS)]
 
 
 def _with_drawn_row(
@@ -121,6 +121,6 @@ def _with_drawn_row(
         known, near = cast(int, state.functions[symbol][row]), inputs.constant()
         value = rng.choice((near, known + near, 2 * known))
     else:
-        value = rng.choice(state.carriers[symbol.result])
+        value = rng.choice(carrier(state, symbol.result))
     table = {**state.functions[symbol], row: value}
     return replace(state, functions={**state.functions, symbol: table})
