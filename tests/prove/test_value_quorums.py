@@ -133,7 +133,8 @@ def test_no_more_is_sold_than_there_is() -> None:
 def test_a_proof_does_not_take_it_that_there_are_enough() -> None:
     text = STOCK + "safety some_left:\n    exists many: TooMany: forall o: Order: o = o\n"
     report = decide_claims(built(text).model, VerifyOptions(timeout=60.0, search_seconds=60.0))
-    assert [p.status for p in report.properties] == ["proved", "refuted"]
+    # Nor is it refuted, since only an instance runs out of orders.
+    assert [p.status for p in report.properties] == ["proved", "unknown"]
 
 
 @pytest.mark.ci
