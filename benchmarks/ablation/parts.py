@@ -67,7 +67,7 @@ def _no_compiler(*arguments: object) -> None:
 PARTS: Final[dict[str, Stubbed | Rows]] = {
     # Searches for counterexamples.
     "novelty": Stubbed("modelcheck.novelty.search.NoveltySearch.find", _none),
-    "bmc": Stubbed("modelcheck.bmc.symbolic_search.SymbolicSearch.violation", _none),
+    "bmc": Stubbed("modelcheck.small_instance.bounded_search.SymbolicSearch.violation", _none),
     "native-scenarios": Stubbed("modelcheck.scenarios.check.seek", _no_compiler),
     "linearizability": Stubbed("modelcheck.linearizability.check.decide", _unknown),
     "lassos": Stubbed("modelcheck.liveness.eventually._LeadsTo.verdict", _unknown),
@@ -95,6 +95,9 @@ PARTS: Final[dict[str, Stubbed | Rows]] = {
     "agreement": Stubbed("inference.derived.agreement.lemmas", _empty),
     "consumed": Stubbed("inference.derived.consumed.lemmas", _empty),
     "locks": Stubbed("inference.derived.locks.lemmas", _empty),
+    "at-most-one": Stubbed("inference.derived.at_most_one.lemmas", _empty),
+    "exchanges": Stubbed("inference.derived.exchanges.lemmas", _empty),
+    "other-members": Stubbed("inference.derived.other_members.lemmas", _empty),
     "pairs": Stubbed("inference.derived.pairs.lemmas", _empty),
     "late-calls": Stubbed("inference.derived.derivation.of_late_calls", _empty),
     "preconditions": Stubbed("inference.derived.derivation.preconditions", _empty),

@@ -110,7 +110,7 @@ class Cause(StrEnum):
     """The obligation has had only the solver's first attempts."""
     NOT_TRIED = "not_tried"
     NOT_CHECKED = "not_checked"
-    """The violation of another claim has ended the run."""
+    """The violation of another claim has ended the run, or its failing step a quick one."""
     UNSPECIFIED = "unspecified"
     """The default for callers that give no cause. Accordant itself always gives one."""
 

@@ -11,7 +11,7 @@ from accordant.document import proofs
 from accordant.document.schema import encode
 from accordant.frontend import compile_file
 from accordant.modelcheck.scenarios.check import is_late
-from accordant.prove.effort.stopped_checks import cut_short
+from accordant.prove.stopped_checks import cut_short
 from accordant.report.text.obligations import undecided
 from accordant.verdict import (
     Cause,

@@ -9,9 +9,9 @@ import pytest
 from accordant import heuristics
 from accordant.heuristics import ReplayError
 from accordant.inference import portfolio
-from accordant.modelcheck.bmc.symbolic_search import SymbolicSearch
 from accordant.modelcheck.liveness import probe
 from accordant.modelcheck.novelty.search import NoveltySearch
+from accordant.modelcheck.small_instance.bounded_search import SymbolicSearch
 
 from benchmarks.without import without
 from tests.command.running import run

@@ -1,4 +1,4 @@
-"""A quick round has one budget, and the next one repeats nothing that has failed."""
+"""A quick round asks the small instance before the prover, and ends at a failing step."""
 
 from collections import Counter
 
@@ -7,16 +7,11 @@ import pytest
 from accordant.inference.derived.candidate import Candidate, Kind
 from accordant.inference.derived.flow import Flow
 from accordant.model.term import Apply, AtMost, Number
-from accordant.pipeline.proof.stages import selection
-from accordant.prove.counterexample import Context, CounterexampleFinder
-from accordant.prove.effort import quick_round
-from accordant.prove.lemmas.on_demand import OnDemand
+from accordant.pipeline.proof.stages import candidates
+from accordant.prove.lemmas.in_instance import InInstance
 from accordant.prove.solvers.engines import Engines, Outcome
-from accordant.prove.solvers.light import Light, Result
-from accordant.verdict import Obligation
-
-from benchmarks.without import without
-from tests.compiling import model_of
+from accordant.prove.solvers.light import Light
+from accordant.prove.solvers.light_solver import LightSolver
 
 pytestmark = pytest.mark.ci
 
@@ -46,13 +41,10 @@ role Peer:
         last := n
 """
 
-BOTH = "in_step: (Node.a = 2 implies Node.b = 4) and forall o: Other: o.last >= 0"
-
 
 @pytest.fixture
-def verify(tmp_path, monkeypatch):
-    """Verifies versions of one file, which counts as a large spec."""
-    monkeypatch.setattr(quick_round, "_SMALL", 0.0)
+def verify(tmp_path):
+    """Verifies versions of one file."""
 
     def run(text, **options):
         spec = tmp_path / "drift.accord"
@@ -79,15 +71,31 @@ def failing(result):
     return [one for one in result.data["obligations"] if one["status"] == "refuted"]
 
 
-@pytest.mark.slow
-def test_a_failing_step_is_reused_until_an_invariant_excludes_it(verify, monkeypatch):
-    searches = counting(monkeypatch, CounterexampleFinder, "find")
-    assert len(failing(verify(DRIFT))) == 1
-    searches.clear()
-    assert len(failing(verify(DRIFT + "invariant loose: Node.a > -5\n"))) == 1
-    assert not searches
-    assert len(failing(verify(DRIFT + "invariant even: Node.b % 2 = 0\n"))) == 1
-    assert searches
+def statuses(result):
+    return {one["name"]: one.get("cause") or one["status"] for one in result.data["properties"]}
+
+
+def test_a_failing_step_ends_a_round_before_the_prover_has_any_work(verify, monkeypatch):
+    queries = counting(monkeypatch, LightSolver, "check")
+    attempts = counting(monkeypatch, Engines, "run")
+    result = verify(DRIFT + "scenario hops:\n    Node: request Hop\n    expect Node.a = 2\n")
+    assert (result.status, len(failing(result))) == ("not inductive", 1)
+    assert statuses(result) == {"in_step": "unknown", "grows": "not_checked"}
+    assert "not checked grows, hops" in result.text
+    assert not queries
+    assert not attempts
+    assert verify(DRIFT + "invariant twice: Node.b = 2 * Node.a\n").ok
+
+
+def test_a_full_run_proves_the_claims_that_do_not_depend_on_the_open_one(verify):
+    text = DRIFT + WITH_A_LEMMA + "safety apart: forall p: Peer: p.last >= 0\n"
+    result = verify(text, quick=False, infer=False)
+    expected = {"in_step": "unknown", "grows": "proved", "apart": "proved"}
+    assert expected.items() <= statuses(result).items()
+
+
+def test_nothing_is_derived_for_a_written_proof(verify, monkeypatch):
+    monkeypatch.delattr(Flow, "_solve")
     assert verify(DRIFT + "invariant twice: Node.b = 2 * Node.a\n").ok
 
 
@@ -110,47 +118,29 @@ def test_the_code_is_analysed_again_only_if_it_has_changed(verify, monkeypatch):
     assert analyses
 
 
-def test_failed_attempts_are_not_repeated_and_do_not_bind_a_full_run(verify, monkeypatch):
-    text = DRIFT + "invariant twice: Node.b = 2 * Node.a\n"
+@pytest.mark.regression
+@pytest.mark.parametrize("more", ["", WITH_A_LEMMA + "safety s: forall p: Peer: p.last >= 0\n"])
+def test_a_stuck_solver_gives_no_step_and_no_advice_to_write_an_invariant(
+    verify, monkeypatch, more
+):
+    text = DRIFT + more + "invariant twice: Node.b = 2 * Node.a\n"
     attempts = Counter()
 
     def give_up(engines, task, hypotheses, attempt, seconds):
         attempts[task.digest, task.inductive, hypotheses, attempt] += 1
-        accordant.deadline.spend(1.0)
         return Outcome("unknown")
 
-    monkeypatch.setattr(Light, "prove", lambda *_: Result("unknown"))
-    with monkeypatch.context() as patch, without("derived-lemmas"):
+    with monkeypatch.context() as patch:
+        patch.setattr(Light, "prove", lambda *_: None)
+        patch.setattr(Light, "attempt", lambda *_: None)
         patch.setattr(Engines, "run", give_up)
-        first = verify(text)
-        assert first.status == "unknown"
-        assert "stopped_early" in {one["cause"] for one in first.data["failure"]["undecided"]}
-        tasks = {key[0] for key in attempts}
-        assert verify(text).status == "unknown"
-        assert {key[0] for key in attempts} > tasks
-        assert set(attempts.values()) == {1}
-    assert verify(text, quick=False).ok
-
-
-def test_a_shallow_search_for_a_step_leaves_out_only_unrelated_messages():
-    model = model_of(
-        DRIFT
-        + """message Range(low: int, high: int)
-role Peer:
-    width: int
-    on start: send Range(1, 2) to self
-    on Range(low, high): width := high - low
-invariant rising: forall low, high: int: sent Range(low, high) implies low < high
-safety narrow: forall p: Peer: p.width < 2
-"""
-    )
-    finder = CounterexampleFinder(Context(model, model.properties)).shallow()
-    actions = {action.name: action for action in model.actions}
-    (sent,) = (symbol for symbol in model.symbols if symbol.kind == "sent")
-    unrelated = finder.find(Obligation("preserved", "in_step", actions["Node.on_request_go"]))
-    assert not unrelated.before.relations[sent]
-    related = finder.find(Obligation("preserved", "narrow", actions["Peer.on_range"]))
-    assert related.before.relations[sent]
+        result = verify(text)
+    assert (result.status, failing(result)) == ("unknown", [])
+    advice = result.data["failure"]["advice"]
+    assert "the solver is stuck" in advice
+    assert "`invariant`" not in advice
+    assert attempts
+    assert verify(text).ok
 
 
 SUMS = """protocol Sums
@@ -184,7 +174,7 @@ TOTAL = "total: forall b: B: b.z = sum(b.bal[k] for k: K)\n"
 
 
 def test_a_repaired_claim_is_not_suspected_again(verify):
-    assert "does not preserve positive" in verify(SUMS).text
+    assert "does not preserve positive" in verify(SUMS, only=["positive"]).text
     repaired = f"{SUMS}invariant {TOTAL}invariant each: forall b: B, k: K: b.bal[k] >= 0\n"
     text = verify(repaired).text
     assert "does not preserve other" in text
@@ -199,46 +189,20 @@ def guessing(monkeypatch, bounds):
         value = Apply(a, (Apply(flow.model.singles[a.arguments[0]], ()),))
         return [Candidate(Kind.CARRIED, "guess", AtMost(value, Number(n))) for n in bounds]
 
-    monkeypatch.setattr(selection, "further", guesses)
+    monkeypatch.setattr(candidates, "further", guesses)
 
 
-def test_wrong_guesses_leave_the_failing_step_and_do_not_slow_the_next_round(verify, monkeypatch):
-    guessing(monkeypatch, range(-12, 0))
-    selections = counting(monkeypatch, OnDemand, "select")
-    assert len(failing(verify(DRIFT + WITH_A_LEMMA))) == 1
-    assert [call[0].has_ended for call in selections] == [False, True]
-    monkeypatch.delattr(selection, "further")
-    repaired = "invariant twice: Node.b = 2 * Node.a\nsafety s: forall p: Peer: p.last >= 0\n"
-    assert verify(DRIFT + WITH_A_LEMMA + repaired).ok
+def test_wrong_guesses_leave_the_failing_step(verify, monkeypatch):
+    guessing(monkeypatch, range(-12, 9))
+    assert "does not preserve in_step" in verify(DRIFT + WITH_A_LEMMA).text
 
 
-@pytest.mark.slow
-def test_a_further_candidate_that_is_true_in_the_failing_state_is_not_tried(verify, monkeypatch):
+def test_a_candidate_that_no_core_uses_is_not_asked_about(verify, monkeypatch):
     guessing(monkeypatch, [-1, 50, 60])
-    attempts = counting(monkeypatch, Light, "attempt")
+    queries = counting(monkeypatch, InInstance, "_query")
     assert len(failing(verify(DRIFT + WITH_A_LEMMA))) == 1
-    offered = {
-        name
-        for _, goal, usable, _ in attempts
-        for name in usable
-        if goal.obligation.name == "in_step"
-    }
-    assert {name for name in offered if "guess" in name} == {"derived_guess_1"}
-
-
-@pytest.mark.slow
-def test_only_the_lemmas_of_blocked_claims_are_postponed(verify, monkeypatch):
-    stamps = WITH_A_LEMMA.replace("Put", "Set").replace("Note", "Stamp").replace("Peer", "Other")
-    text = DRIFT + WITH_A_LEMMA + stamps + "safety apart: forall p: Peer: p.last >= 0\n"
-    text = text.replace("in_step: Node.a = 2 implies Node.b = 4", BOTH)
-    attempts = counting(monkeypatch, Light, "attempt")
-    result = verify(text)
-    claims = {claim["name"]: claim["status"] for claim in result.data["properties"]}
-    assert (claims["apart"], claims["in_step"]) == ("proved", "unknown")
-    tried = {goal.obligation.name for _, goal, _, _ in attempts}
-    assert {name.split("_")[2] for name in tried if name.startswith("derived_")} == {"note"}
-    assert {one["claim"] for one in result.data["failure"].get("undecided", ())} <= {"in_step"}
-    assert verify(text + "invariant twice: Node.b = 2 * Node.a\n").ok
+    asked = {one.name for _, obligations in queries for one in obligations}
+    assert {name for name in asked if "guess" in name} == {"derived_guess_1"}
 
 
 @pytest.mark.slow

@@ -23,7 +23,6 @@ from accordant.pipeline.proof.stages import searches
 from accordant.pipeline.proof.stages.of_spec import final_report, first_state
 from accordant.pipeline.proof.stages.scheduler import Engine, run
 from accordant.pipeline.proof.stages.state import with_answers
-from accordant.prove.effort import quick_round
 from accordant.prove.options import VerifyOptions
 
 from benchmarks.without import without
@@ -300,10 +299,8 @@ safety good: forall n: Node: not n.bad
 """
 
 
-@pytest.mark.parametrize("is_hurried", [False, True])
-def test_a_further_invariant_leaves_a_proved_claim_proved(tmp_path, monkeypatch, is_hurried):
+def test_a_further_invariant_leaves_a_proved_claim_proved(tmp_path):
     """The invariant would prove the claim too, and the solver prefers what is written."""
-    monkeypatch.setattr(quick_round, "_SMALL", 0.0 if is_hurried else 100.0)
     invariant = "invariant more: not sent Ping(false) and forall n: Node: n.a = 3 implies n.b = 6\n"
-    result = verify(tmp_path, PINGS + invariant, quick=True, search=0.1)
+    result = verify(tmp_path, PINGS + invariant, infer=False, search=0.1)
     assert (result.claim("good").status, result.claim("more").status) == ("proved", "unknown")

@@ -4,11 +4,11 @@ import pytest
 from accordant.deadline import Deadline
 from accordant.finite.evaluate import evaluate
 from accordant.model.system import Model
-from accordant.modelcheck.bmc.symbolic import SymbolicGrounder
-from accordant.modelcheck.bmc.symbolic_search import SymbolicSearch
 from accordant.modelcheck.bug_search import Search
 from accordant.modelcheck.explicit.breadth_first import EvaluatedVisit, NativeVisit
 from accordant.modelcheck.instances.scope import uniform_scopes
+from accordant.modelcheck.small_instance.bounded_search import SymbolicSearch
+from accordant.modelcheck.small_instance.instance import Instance
 from accordant.native.engine import Stop
 from accordant.prove.vacuity import findings
 
@@ -57,9 +57,9 @@ def model(*formulas: str) -> Model:
 def test_a_true_formula_is_true_without_a_limit(formula: str) -> None:
     found = model(formula)
     claim, start, deadline = found.properties[0].formula, instance(found), Deadline(30)
-    state = SymbolicGrounder(found, next(uniform_scopes(found, 1)), lambda: deadline).initial()
-    assert state.circuit.solve([state.closed(claim)], deadline)
-    assert not state.circuit.limits
+    small = Instance(found, next(uniform_scopes(found, 1)), 4, deadline)
+    assert small.circuit.solve([small.initial.holds(claim)], deadline)
+    assert not small.values.bounds
     assert evaluate(claim, start, {})
     assert EvaluatedVisit(found, start).run(30)[0] == Stop.DONE
 

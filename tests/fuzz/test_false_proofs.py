@@ -4,7 +4,6 @@ from dataclasses import replace
 from unittest.mock import patch
 
 import pytest
-from accordant.prove.solvers.light import Result
 from accordant.prove.theory import Finding
 
 from tests.fuzz.cases import compiled
@@ -64,18 +63,22 @@ def test_a_wrong_prover_is_noticed():
     spec = compiled(COUNTING.format("p"))
     assert not findings(lambda comparison: comparison.spec(spec))
     unsat = Finding("unsat", frozenset(), "", 0.0)
-    with patch("accordant.prove.solvers.prover.Prover.prove", return_value=unsat):
-        with pytest.raises(AssertionError, match="only the prover proves"):
-            findings(lambda comparison: comparison.spec(spec))
-        with patch("accordant.prove.solvers.light.Light.prove", return_value=Result("unknown")):
-            found = findings(lambda comparison: comparison.spec(spec))
+    with (
+        patch("accordant.prove.solvers.prover.Prover.prove", return_value=unsat),
+        patch("accordant.prove.solvers.light.Light.prove", return_value=None),
+        patch("accordant.prove.counterexample.CounterexampleFinder.failing", return_value=()),
+    ):
+        found = findings(lambda comparison: comparison.spec(spec))
     assert "false proof: the evaluator violates" in found
     assert "false proof: the interpreter violates" in found
 
 
 def test_a_wrong_light_encoding_is_noticed():
     spec = compiled(COUNTING.format("p"))
-    with patch("accordant.prove.solvers.light.Light.prove", return_value=Result("unsat")):
+    with (
+        patch("accordant.prove.solvers.light.Light.prove", return_value=frozenset()),
+        patch("accordant.prove.counterexample.CounterexampleFinder.failing", return_value=()),
+    ):
         found = findings(lambda comparison: comparison.spec(spec))
     assert "false proof: the evaluator violates" in found
 

@@ -7,7 +7,8 @@ from accordant.finite.steps.successors import machine
 from accordant.inference.atoms.vocabulary import vocabulary
 from accordant.inference.sampling.sizes import with_free_quorums
 from accordant.inference.search.cti_solver import StepSolver
-from accordant.modelcheck.bmc.symbolic_unrolling import SymbolicUnrolling
+from accordant.modelcheck.small_instance.instance import Instance
+from accordant.modelcheck.small_instance.unrolling import Layer
 from accordant.prove.quorums.facts import prove_facts, usable
 from msgspec.structs import replace
 
@@ -21,12 +22,11 @@ def test_a_step_is_found_where_the_search_for_executions_has_one(name: str) -> N
     """That grounds each row of a claim, whatever its elements."""
     model, never = compile_spec(f"specs/{name}.accord").model.without_instances, Deadline(None)
     steps = StepSolver(model, smallest(model), never)
-    every = SymbolicUnrolling(model, smallest(model), False, never)
+    every = Instance(model, smallest(model), 4, never)
+    states = every.any_state, Layer(every.any_state, model.actions).after
     answers = set()
     for lemma in random_lemmas(vocabulary(model), 60):
-        before, after = (
-            state.closed(lemma.formula) for state in (every.first, every.layer(0).after)
-        )
+        before, after = (state.holds(lemma.formula) for state in states)
         broken = every.circuit.solve([before, -after], never)
         assert (steps.needed(lemma, []) is None) == broken
         answers.add(broken)

@@ -63,8 +63,9 @@ from accordant.model.term import (
 )
 from accordant.modelcheck.bmc.ground import Grounder
 from accordant.modelcheck.bmc.sat import FALSE_LITERAL, TRUE_LITERAL
-from accordant.modelcheck.bmc.symbolic import SymbolicGrounder
 from accordant.modelcheck.instances.scope import Scope
+from accordant.modelcheck.small_instance.instance import Instance
+from accordant.modelcheck.small_instance.states import State
 from accordant.native.engine import Engine, Limits
 from accordant.native.source import write
 from accordant.prove.encoding.translate import Translator
@@ -235,33 +236,41 @@ def circuit_with_integers(case: Case) -> Iterator[Value]:
     sizes = tuple((s.name, len(values)) for s, values in case.first.carriers.items() if s != INT)
     model = replace(case.model, symbols=tuple(s for s in MODEL.symbols if not s.mutable))
     for state in case.states:
-        ground = SymbolicGrounder(model, Scope(sizes), lambda: Deadline(None))
-        for symbol in case.model.symbols:
-            _load(ground, state, symbol)
-        for variable, value in case.values.items():
-            is_integer = variable.sort == INT
-            place = ground.circuit.number(value) if is_integer else case.place(variable.sort, value)
-            ground.bind(variable, place)
+        instance = Instance(model, Scope(sizes), 4, Deadline(None))
+        known = _Known(instance, state)
+        given = {v: known.cell(v.sort, value) for v, value in case.values.items()}
         for formula in case.formulas:
-            distinct = rename(formula, numbered("bound "), {})  # as in a lowered model
-            yield {TRUE_LITERAL: True, FALSE_LITERAL: False}[ground.formula(distinct)()]
+            yield {TRUE_LITERAL: True, FALSE_LITERAL: False}[known.holds(formula, given)]
 
 
-def _load(ground: SymbolicGrounder, state: Structure, symbol: Symbol) -> None:
-    nodes = {ground.circuit.number(value): value for value in state.carriers[INT]}
+class _Known(State):
+    """A state of an instance whose tables are those of a structure."""
 
-    def cell(places: tuple[int, ...]) -> int:
-        pairs = zip(symbol.arguments, places, strict=True)
-        row = tuple(nodes.get(p, OTHER) if s == INT else carrier(state, s)[p] for s, p in pairs)
+    def __init__(self, instance: Instance, structure: Structure) -> None:
+        super().__init__(instance, None, ())
+        self._structure = structure
+
+    def cell(self, sort, value):
+        if sort in (BOOL, INT):
+            return self.instance.values.constant(sort, value)
+        return carrier(self._structure, sort).index(value)
+
+    def _value(self, sort, cell):
+        if sort == INT:
+            circuit = self.instance.circuit
+            return OTHER if cell == circuit.far else circuit.value_of(cell)
+        return cell == TRUE_LITERAL if sort == BOOL else carrier(self._structure, sort)[cell]
+
+    def _apply(self, symbol, arguments):
+        row = tuple(map(self._value, symbol.arguments, arguments))
         if symbol.result == BOOL:
-            return TRUE_LITERAL if row in state.relations[symbol] else FALSE_LITERAL
-        value = lookup(symbol, state.functions[symbol], row)
-        if symbol.result == INT:
-            return ground.circuit.number(value)
-        return carrier(state, symbol.result).index(value)
+            return self.cell(BOOL, row in self._structure.relations[symbol])
+        return self.cell(symbol.result, lookup(symbol, self._structure.functions[symbol], row))
 
-    ground.set_table(symbol, cell)
-    ground.keys[symbol] = lambda column: list(nodes)
+    def _rows(self, symbol):
+        tables = self._structure.relations if symbol.result == BOOL else self._structure.functions
+        rows = (row for row in tables[symbol] if OTHER not in row)
+        return [(TRUE_LITERAL, tuple(map(self.cell, symbol.arguments, row))) for row in rows]
 
 
 def _columns(case: Case, table: Table) -> Iterator[Value]:

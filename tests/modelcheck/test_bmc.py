@@ -5,9 +5,9 @@ from types import SimpleNamespace
 
 import pytest
 from accordant.deadline import allowance, meter, spend
-from accordant.modelcheck.bmc import symbolic_search
-from accordant.modelcheck.bmc.symbolic_search import SymbolicSearch
 from accordant.modelcheck.instances.enumeration import search_scopes
+from accordant.modelcheck.small_instance import bounded_search
+from accordant.modelcheck.small_instance.bounded_search import SymbolicSearch
 
 from tests.compiling import model_of
 from tests.modelcheck.test_search import check
@@ -28,13 +28,13 @@ def test_a_layer_holds_several_steps():
 
 @pytest.mark.slow
 def test_only_the_work_that_is_left_goes_to_the_fewest_steps_of_all(monkeypatch):
-    def late(*arguments, deepen=symbolic_search._deepen):
+    def late(*arguments, deepen=bounded_search._deepen):
         found = deepen(*arguments)
         spend(60)
         return found
 
-    monkeypatch.setattr(symbolic_search, "_deepen", late)
-    monkeypatch.setattr(symbolic_search, "_LEAST_WORK", 0.0)
+    monkeypatch.setattr(bounded_search, "_deepen", late)
+    monkeypatch.setattr(bounded_search, "_LEAST_WORK", 0.0)
     model = model_of_file("flawed/two_phase_commit_majority.accord")
     found = check(model, search(model, 4).violation("agreement", allowance(60)))
     assert found.bound.endswith("layers has fewer steps")

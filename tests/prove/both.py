@@ -1,6 +1,6 @@
 """Solving with the light encoding and with the prover, each without the other's help.
 
-In `solve` a state in the light encoding spares the prover its attempts. A guard against false
+In `solve` a proof in the light encoding spares the prover its attempts. A test against false
 proofs must not spare it them.
 """
 
@@ -28,9 +28,7 @@ def solve_apart(work, resources, strategy, stopping, on_result=None):
         on_result=on_result,
     )
     for position, answer in enumerate(answers):
-        status, core = work.light.prove(answer.goal, usable, Deadline(None))
-        if isinstance(answer.outcome, Proved):
-            assert status != "sat", f"only the prover proves {answer.obligation.key}"
-        elif status == "unsat":
+        core = work.light.prove(answer.goal, usable, Deadline(None))
+        if core is not None and not isinstance(answer.outcome, Proved):
             answers[position] = replace(answer, outcome=Proved("solver"), core=tuple(sorted(core)))
     return answers

@@ -10,9 +10,9 @@ from accordant.finite.evaluate import evaluate
 from accordant.model.formulas.forms import instantiate, numbered, rename
 from accordant.model.system import Model
 from accordant.model.term import Apply, Symbol, Term, Var, equal, free_variables
-from accordant.modelcheck.bmc.symbolic import SymbolicGrounder
-from accordant.modelcheck.bmc.symbolic_search import SymbolicSearch
 from accordant.modelcheck.instances.scope import uniform_scopes
+from accordant.modelcheck.small_instance.bounded_search import SymbolicSearch
+from accordant.modelcheck.small_instance.instance import Instance
 from accordant.pipeline.proof.claims import VerifyOptions
 from accordant.prove.counterexample import Context, CounterexampleFinder
 from accordant.prove.hypotheses.used_assumptions import work_of
@@ -97,14 +97,16 @@ def test_the_grounding_agrees_with_the_evaluator(term: Term) -> None:
     empty = replace(graphs.MODEL, axioms=(), initial=(), actions=(), properties=(), quorums=())
     model = replace(empty, sorts=SORTS, symbols=tuple(symbols.values()))
     deadline, rng = Deadline(60), Random(0)
-    state = SymbolicGrounder(model, next(uniform_scopes(model, 2)), lambda: deadline)
-    circuit, outcomes = state.circuit, set()
+    instance = Instance(model, next(uniform_scopes(model, 2)), 4, deadline)
+    state, circuit, outcomes = instance.constants, instance.circuit, set()
     for wanted in (True, False) * 3:
-        kept = [state.closed(closed) if wanted else -state.closed(closed)]
+        kept = [state.holds(closed) if wanted else state.fails(closed)]
         if circuit.solve(kept, deadline):
-            wishes = [circuit.equal(n, circuit.number(rng.randint(-1, 4))) for n in state.unknowns]
+            wishes = [
+                circuit.equal(n, circuit.number(rng.randint(-1, 4))) for n in state.drawn.unknowns
+            ]
             circuit.prefer(kept, rng.sample(wishes, min(6, len(wishes))), deadline)
-            assert evaluate(closed, state.solution(), {}) is wanted
+            assert evaluate(closed, instance.solution(state), {}) is wanted
             outcomes.add(wanted)
     assert outcomes == ({True} if term in TRUE_CLAIMS.values() else {True, False})
 

@@ -36,16 +36,16 @@ def test_proved_specs_have_no_counterexample(name: str, roles: tuple[str, ...]) 
     finder = CounterexampleFinder(context_without(model))
     for action in model.actions:
         for item in model.properties if action.role in roles else ():
-            assert finder.find(Obligation("preserved", item.name, action), seconds=60) is None
+            assert finder.find(Obligation("preserved", item.name, action), work=60) is None
     for item in model.properties:
-        assert finder.find(Obligation("initial", item.name, None), seconds=60) is None
+        assert finder.find(Obligation("initial", item.name, None), work=60) is None
 
 
 @pytest.mark.ci
 @pytest.mark.parametrize(
     ("spec", "missing", "name", "action", "elements"),
     [
-        ("paxos", "one_value_a_ballot", "agreement", "Learner.on_accepted", 8),
+        ("paxos", "one_value_a_ballot", "agreement", "Learner.on_accepted", 9),
         ("two_phase_commit", "commit_is_unanimous", "unanimity", "Participant.on_do_commit", 3),
     ],
 )
@@ -55,7 +55,7 @@ def test_a_missing_invariant_shows(
     model = model_of_file(f"{spec}.accord")
     context = context_without(model, missing)
     obligation = preserved(model, name, action)
-    found = CounterexampleFinder(context).find(obligation, seconds=60)
+    found = CounterexampleFinder(context).find(obligation, work=60)
     assert found is not None
     assert refutes(context, obligation, found)
     sizes = {d.sort: len(found.before.carriers[d.sort]) for d in model.sorts}
@@ -91,7 +91,7 @@ def test_what_refutes_nothing_is_not_a_counterexample() -> None:
     model = model_of_file("paxos.accord")
     context = context_without(model, "one_value_a_ballot")
     obligation = preserved(model, "agreement", "Learner.on_accepted")
-    found = CounterexampleFinder(context).find(obligation, seconds=60)
+    found = CounterexampleFinder(context).find(obligation, work=60)
     assert found is not None
     full = context_without(model)
     assert not refutes(full, obligation, found)

@@ -20,9 +20,9 @@ from accordant.finite.steps.successors import (
 )
 from accordant.finite.structure import Structure
 from accordant.model.system import Model
-from accordant.modelcheck.bmc.symbolic_search import SymbolicSearch
 from accordant.modelcheck.instances.scope import uniform_scopes
 from accordant.modelcheck.replay import broken_properties
+from accordant.modelcheck.small_instance.bounded_search import SymbolicSearch
 from accordant.prove.counterexample import Context, CounterexampleFinder
 from accordant.prove.hypotheses.used_assumptions import work_of
 from accordant.verdict import Proved

@@ -11,8 +11,8 @@ from accordant.deadline import Deadline, spend
 from accordant.pipeline.proof.stages.of_spec import prove_without_inference
 from accordant.prove.hypotheses.used_assumptions import work_of
 from accordant.prove.options import VerifyOptions
-from accordant.prove.request import Resources, Stopping, Strategy
-from accordant.prove.solve import POSTPONED, solve
+from accordant.prove.request import Resources, Strategy
+from accordant.prove.solve import solve
 from accordant.prove.solvers import light_solver
 from accordant.prove.solvers.attempts import LARGE, MEDIUM
 from accordant.prove.solvers.engines import Engines, Outcome
@@ -51,11 +51,11 @@ def shop(claims, members="", single=""):
 
 
 def lightly(text):
-    """Return what the light encoding makes of the obligations of the claim `c`."""
+    """Return whether the light encoding proves the obligations of the claim `c`."""
     work = work_of(model_of(text), ())
     usable = {one.name for one in work.properties}
     goals = (goal for goal in work.goals if goal.obligation.name == "c")
-    return {work.light.prove(goal, usable, Deadline(None)).status for goal in goals}
+    return {work.light.prove(goal, usable, Deadline(None)) is not None for goal in goals}
 
 
 @pytest.mark.parametrize(
@@ -70,7 +70,7 @@ def lightly(text):
 def test_it_proves_true_claims(claim):
     assert lightly(
         shop(f"{POSITIVE}\ninvariant t: forall s: Shop: s.taken >= 0\nsafety c: {claim}")
-    ) == {"unsat"}
+    ) == {True}
 
 
 @pytest.mark.parametrize(
@@ -92,21 +92,21 @@ def test_it_does_not_prove_that_a_step_keeps_a_false_claim(claim):
     work = work_of(model_of(shop(f"{POSITIVE}\nsafety c: {claim}")), ())
     steps = [g for g in work.goals if g.obligation.name == "c" and g.inductive]
     usable = {one.name for one in work.properties}
-    assert any(work.light.prove(g, usable, Deadline(None)).status != "unsat" for g in steps)
+    assert any(work.light.prove(g, usable, Deadline(None)) is None for g in steps)
 
 
 @pytest.mark.ci
 def test_only_a_single_role_has_one_node():
     claim = "safety c: forall s, t: Shop: s.taken = t.taken"
-    assert lightly(shop(claim, single=" single")) <= {"unsat"}
-    assert "sat" in lightly(shop(claim))
+    assert lightly(shop(claim, single=" single")) <= {True}
+    assert False in lightly(shop(claim))
 
 
 @pytest.mark.slow
-def test_a_state_means_nothing_where_a_sum_is_uninterpreted():
+def test_a_sum_is_left_to_the_other_engines():
     total = "sum(s.orders[i].amount for i in s.orders if s.orders[i].stage = Paid)"
     text = shop(f"safety c: forall s: Shop: s.taken = {total}")
-    assert lightly(text).isdisjoint({"sat", "probably sat"})
+    assert False in lightly(text)
     assert all(isinstance(one.outcome, Proved) for one in solve_both(work_of(model_of(text), ())))
 
 
@@ -199,47 +199,13 @@ def test_each_goal_gets_a_brief_attempt_before_any_gets_more(hard_attempts):
     assert len(hard_attempts) > 2 * len(work.goals)
 
 
-def test_failures_use_up_the_patience_and_are_not_repeated(hard_attempts):
+def test_failures_are_not_repeated(hard_attempts):
     work, cache = claims_of_shop(), RunCache(None)
-    answers = solve(
-        work,
-        resources=Resources(cache=cache),
-        strategy=Strategy(effort="normal", light=False),
-        stopping=Stopping(patience=0.1),
-    )
-    assert [one.outcome is POSTPONED for one in answers] == [False, True, True]
+    solve(work, resources=Resources(cache=cache), strategy=Strategy(effort="normal", light=False))
     first = work.goals[0].obligation.key
     made = hard_attempts.count(first)
     solve(work, resources=Resources(cache=cache), strategy=Strategy(effort="normal", light=False))
     assert hard_attempts.count(first) == made
-
-
-def test_a_solver_with_tiny_sorts_proves_nothing():
-    declarations = ["(declare-sort |sort S| 0)", "(declare-fun a () |sort S|)"]
-    facts = ["(exists ((x |sort S|)) (not (= x a)))"]
-
-    def status(size):
-        solver = light_solver.LightSolver(declarations, size)
-        return solver.check(facts, [], 10_000, 60, model_based=True).status
-
-    assert (status(1), status(2), status(None)) == ("unknown", "sat", "sat")
-
-
-def test_the_search_for_models_stops_where_it_is_in_vain(monkeypatch):
-    searches = []
-
-    def check(self, facts, hypotheses, steps, seconds, *, model_based):
-        searches.append(model_based)
-        spend(0.1 if model_based else 0.0)
-        return light_solver.Answer("unknown" if model_based else "saturated")
-
-    monkeypatch.setattr(light_solver.LightSolver, "check", check)
-    work = work_of(model_of(shop(POSITIVE)), ())
-    for goal in work.goals:
-        assert work.light.prove(goal, {"positive"}, Deadline(None)).status == "unknown"
-    assert len(work.goals) > 5
-    assert 0 < sum(searches) <= 9  # three turns, each with two small instances and the whole query
-    assert not searches[-1]
 
 
 def test_an_attempt_gets_no_more_steps_than_the_work_that_is_left(monkeypatch):

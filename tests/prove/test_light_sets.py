@@ -140,15 +140,15 @@ safety c: forall t: Team, u: User: Server.guests[t] is some s and u in s implies
 """
 
 
-def statuses(text):
+def proved(text):
     work = work_of(model_of(text), ())
     goals = (goal for goal in work.goals if goal.obligation.name in ("members", "c"))
-    return {work.light.prove(goal, work.names, Deadline(None)).status for goal in goals}
+    return {work.light.prove(goal, work.names, Deadline(None)) is not None for goal in goals}
 
 
 def test_it_decides_claims_about_a_set_in_a_record_or_a_map():
-    assert statuses(TEAMS) == {"unsat"}
-    assert statuses(TEAMS.replace("known += user", "pass")) == {"unsat", "probably sat"}
+    assert proved(TEAMS) == {True}
+    assert proved(TEAMS.replace("known += user", "pass")) == {True, False}
 
 
 def test_a_quantifier_over_sets_does_not_range_over_infinite_ones():

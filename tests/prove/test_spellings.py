@@ -85,6 +85,18 @@ def test_only_a_step_that_writes_the_table_of_a_sum_needs_the_prover() -> None:
         (goal.obligation.name, goal.obligation.action.name)
         for goal in work.goals
         if goal.obligation.action is not None
-        and work.light.prove(goal, work.names, Deadline(600)).status != "unsat"
+        and work.light.prove(goal, work.names, Deadline(600)) is None
     }
     assert open_ == {("current", "Db.on_request_add"), ("none_yet", "Db.on_request_add")}
+
+
+@pytest.mark.ci
+def test_a_sum_over_a_tuple_key_is_proved_like_one_over_a_nested_map(tmp_path: Path) -> None:
+    def status(text):
+        (spec := tmp_path / "stars.accord").write_text(text)
+        return accordant.verify(spec, quick=True, jobs=1, cache=False).status
+
+    text = (SPECS / "tuple_key.accord").read_text()
+    assert status(text) == "proved"
+    assert status(text.replace("where k = r)", "where k != r)")) == "refuted"
+    assert status(text.replace("before.total + score", "before.total + 1")) == "refuted"

@@ -1,4 +1,4 @@
-"""The grounding with integers gives formulas the values that the reference evaluator does."""
+"""The small instance gives formulas the values that the reference evaluator does."""
 
 from random import Random
 
@@ -8,8 +8,8 @@ from accordant.finite.evaluate import evaluate
 from accordant.model.formulas.forms import numbered, rename
 from accordant.model.system import Update
 from accordant.model.term import FALSE, INT, ZERO, Number, Var, forall
-from accordant.modelcheck.bmc.symbolic import SymbolicGrounder
 from accordant.modelcheck.instances.scope import uniform_scopes
+from accordant.modelcheck.small_instance.instance import Instance
 from msgspec.structs import replace
 
 from tests.finite import integer_vocabulary
@@ -36,14 +36,15 @@ MODEL = replace(integer_vocabulary.MODEL, initial=(*graphs.MODEL.initial, *_init
 @pytest.mark.parametrize("seed", range(examples(10)))
 def test_a_solution_of_a_formula_or_its_negation_is_one_for_the_evaluator(seed: int) -> None:
     rng, deadline = Random(seed), Deadline(120)
-    state = SymbolicGrounder(MODEL, next(uniform_scopes(MODEL, 2)), lambda: deadline).arbitrary()
+    instance = Instance(MODEL, next(uniform_scopes(MODEL, 2)), 2 + seed % 2, deadline)
+    state = instance.any_state
     *finite, amount = integer_vocabulary.parameters(rng)
     outcomes = set()
     for _ in range(8):
         drawn = IntegerTerms(rng).formula(2, (*finite, amount))
         formula = rename(forall(finite, drawn), numbered("v"), {amount: Number(rng.randint(-2, 8))})
-        for wanted, literal in ((True, state.closed(formula)), (False, -state.closed(formula))):
-            if state.circuit.solve([literal], deadline):
-                assert evaluate(formula, state.solution(), {}) is wanted, formula
+        for wanted, literal in ((True, state.holds(formula)), (False, state.fails(formula))):
+            if instance.circuit.solve([literal], deadline):
+                assert evaluate(formula, instance.solution(state), {}) is wanted, formula
                 outcomes.add(wanted)
     assert outcomes == {False, True}

@@ -41,7 +41,7 @@ def verify(tmp_path, text):
 
 def test_the_form_that_is_shown_completes_the_proof(tmp_path):
     advice = verify(tmp_path, CLEANER).data["failure"]["advice"]
-    assert "Only late effects of calls are open: a call of Disk.delete can" in advice
+    assert "A call of Disk.delete can still take effect" in advice
     assert "…" not in advice
     form = "invariant late: forall h: Host, file: File: delayed(Disk[h].delete(file, _)) implies "
     reason = "file in Catalog.copied or file in Catalog.expired"
@@ -57,7 +57,7 @@ def test_it_is_not_given_while_another_step_is_open(tmp_path):
         ),
     )
     assert result.status == "not inductive"
-    assert "Only late effects" not in result.data["failure"]["advice"]
+    assert "can still take effect" not in result.data["failure"]["advice"]
 
 
 @pytest.mark.parametrize(

@@ -113,7 +113,7 @@ def test_a_counterexample_tells_what_changed() -> None:
     action = next(a for a in model.actions if a.name == "Participant.on_do_commit")
     obligation = Obligation("preserved", "unanimity", action)
     finder = CounterexampleFinder(Context(model, hypotheses, facts_of(model)))
-    found = finder.find(obligation, seconds=60)
+    found = finder.find(obligation, work=60)
     assert found is not None
     compare("unanimity.txt", counterexample_text(model, found))
 

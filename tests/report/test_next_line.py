@@ -11,7 +11,6 @@ from accordant.describe.proofs.hidden_exists import hidden_exists
 from accordant.pipeline.proof.claims import VerifyOptions
 from accordant.pipeline.proof.excluding_lemma import with_excluding_lemma
 from accordant.pipeline.proof.stages.of_spec import prove_without_inference
-from accordant.prove.effort.policy import Policy
 from msgspec import structs
 
 from tests.compiling import compile_text
@@ -48,20 +47,13 @@ safety tight: not Node.leaked
 """
 
 
-class Brief(Policy):
-    """The solver's highest effort takes minutes to fail."""
-
-    def allows(self, effort):
-        return effort != "highest only"
-
-
 OPTIONS = VerifyOptions(
     timeout=3000,
     counterexample_seconds=2.0,
     search=False,
     instances=False,
     vacuity=False,
-    policy=Brief(),
+    is_quick=True,  # the solver's highest effort takes minutes to fail
 )
 
 

@@ -69,7 +69,7 @@ role N:
 
 
 class Drift:
-    """One quick run: the engines' report, the document, and what was known meanwhile."""
+    """A run without inference: the engines' report, the document, and the news meanwhile."""
 
     def __init__(self, folder: Path) -> None:
         self.news: list[Mapping[str, Any]] = []
@@ -77,7 +77,9 @@ class Drift:
         spec.write_text(DRIFT)
         with pytest.MonkeyPatch.context() as patch:
             patch.setattr(pipeline, "verification", self._describe)
-            accordant.verify(spec, quick=True, jobs=1, cache=False, progress=self._hear)
+            accordant.verify(
+                spec, infer=False, search=0.2, jobs=1, cache=False, progress=self._hear
+            )
 
     def _describe(self, report: Report, *arguments: Any) -> Verification:
         self.report = report

@@ -102,7 +102,7 @@ def test_old_data_is_searched_before_the_slower_attempts_of_the_solver(monkeypat
 
     solve = houdini.solve
     monkeypatch.setattr(houdini, "solve", quick_only)
-    monkeypatch.delattr(CounterexampleFinder, "has_counterexample")
+    monkeypatch.delattr(CounterexampleFinder, "find")
     new = edited(GROWN, ("fee: int = 0", "fee: int = 2"), (".seats > 0", ".fee = 0"))
     system = composed("stop", TICKETS, new)
     found = of_upgrade.attempt(system, VerifyOptions(jobs=1), 0, lambda *_: None)

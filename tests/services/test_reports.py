@@ -271,7 +271,7 @@ invariant waits: forall w: Worker, j: Job: w.Run.awaits[j] = Jobs.finish implies
         ("waits", "the code after Jobs.add in line 11", "w1.Run.answered[j0] = true", waiting),
     ):
         obligation = Obligation("preserved", name, actions[action])
-        found = finder.find(obligation, seconds=60)
+        found = finder.find(obligation, work=60)
         assert f"\n  {words}\n" in counterexample_text(model, found)
         before = relevant(model, obligation, found).before
         assert state in before

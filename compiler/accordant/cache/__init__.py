@@ -110,13 +110,10 @@ class Cache:
 class RunCache(Cache):
     """The proofs of one run, in memory, in front of the `lasting` cache if there is one."""
 
-    def __init__(
-        self, lasting: Cache | None, failures: dict[str, dict[Any, Any]] | None = None
-    ) -> None:
-        """`failures`: those of an earlier run, to which this one adds its own."""
+    def __init__(self, lasting: Cache | None) -> None:
         self._lasting = lasting
         self._proofs: dict[str, list[tuple[frozenset[str], str]]] = {}
-        self._failures = {} if failures is None else failures
+        self._failures: dict[str, dict[Any, Any]] = {}
 
     @property
     def confirmed(self) -> Path | None:

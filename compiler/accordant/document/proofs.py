@@ -147,7 +147,7 @@ class Property(Record, frozen=True):
     - `execution` is a counterexample. `notes` says which outcomes of calls it depends on.
     - `searched` says how far the search for a bug went, and `checked` lists its instances.
     - `warnings` names the premises of a proved property that never hold.
-    - `cause` is `not_checked` if the violation of another claim has ended the run.
+    - `cause` is `not_checked` if another claim has ended the run, by a violation or a failing step.
     """
 
     kind: Literal["safety", "invariant", "assertion"]

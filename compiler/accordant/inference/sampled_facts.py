@@ -13,7 +13,7 @@ from accordant.inference.numeric.mining import Miner
 from accordant.inference.numeric.templates import Templates
 from accordant.inference.sampling import sizes
 from accordant.inference.sampling.walks import Walks
-from accordant.model.system import Model
+from accordant.model.system import Action, Model
 from accordant.model.term import Term, symbols_of
 
 _WALKS = 20
@@ -45,6 +45,11 @@ class Sampled:
         if not self._states or not symbols_of(formula).issubset(self._model.symbols):
             return False
         return all(map(machine(self._model).compile(formula), self._states))
+
+    def enables(self, action: Action) -> bool:
+        """Whether an action can be taken in some state."""
+        enabled = machine(self._model).enabled
+        return any(True for state in self._states for _ in enabled(action, state, {}))
 
     @cached_property
     def facts(self) -> tuple[Term, ...]:

@@ -238,7 +238,7 @@ class BugSearch:
             self._keep([found] if found else [])
 
     def _search_here(self, names: Sequence[str], work: float, steps: float) -> None:
-        """Its work is not counted, or the next quick round would be as hurried as a large one."""
+        """Its work is not counted, so the limits of the engine around it do not depend on it."""
         if self.has_found:
             return
         with uncounted(), using_cores(1):

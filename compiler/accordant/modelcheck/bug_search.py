@@ -1,9 +1,9 @@
 """The search for executions that violate a claim: novelty search, and last the solver.
 
-Novelty search (`novelty/`) takes random steps on real values. The solver (`bmc/`) only adds the
-bugs that need one exact integer, and stands in where there is no C compiler. Neither is exhaustive;
-that is left to `explore`. Every execution is replayed in the evaluator, which must agree on each
-step and on the violation.
+Novelty search (`novelty/`) takes random steps on real values. The solver (`small_instance/`) only
+adds the bugs that need one exact integer, and stands in where there is no C compiler. Neither is
+exhaustive; that is left to `explore`. Every execution is replayed in the evaluator, which must
+agree on each step and on the violation.
 """
 
 from collections.abc import Collection, Iterable, Mapping
@@ -29,7 +29,7 @@ from accordant.modelcheck.novelty.executions import Found
 from accordant.modelcheck.novelty.search import NoveltySearch
 from accordant.modelcheck.replay import is_broken
 from accordant.verdict import DeepBound, NotReached, Reachable
-lazy from accordant.modelcheck.bmc.symbolic_search import SymbolicSearch
+lazy from accordant.modelcheck.small_instance.bounded_search import SymbolicSearch
 
 EARLY_STEPS: Final = 400_000
 """Most bugs are found within so many steps, which take about a second."""

@@ -67,7 +67,7 @@ def with_fewer_values(
     model: Model, scope: Scope, trace: Trace, violates: Callable[[Trace], bool]
 ) -> tuple[Scope, Trace]:
     """Remove the nodes and values that the execution does not use, if it still replays."""
-    start, spare = trace.states[0], _spare(model)
+    start, spare = trace.states[0], spare_sorts(model)
     given = [(v.sort, value) for step in trace.steps for v, value in step.arguments.items()]
     for symbol in constants(model):
         given += [(symbol.result, value) for value in start.functions.get(symbol, {}).values()]
@@ -103,7 +103,7 @@ def _is_execution(model: Model, trace: Trace) -> bool:
     )
 
 
-def _spare(model: Model) -> frozenset[Sort]:
+def spare_sorts(model: Model) -> frozenset[Sort]:
     """Return the sorts of nodes and values on whose size no threshold or parameter depends."""
     conditions = [*(q.threshold for q in model.quorums), *(b.limit for b in model.byzantine)]
     conditions += (assumption.condition for assumption in model.assumptions)

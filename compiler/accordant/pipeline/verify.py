@@ -33,7 +33,6 @@ from accordant.pipeline.files.saved_outlines import save_outlines
 from accordant.pipeline.partial_report import Stream
 from accordant.pipeline.proof.finishing import finished, infer_seconds, options_of, with_more
 from accordant.pipeline.proof.linearizable import with_objects
-from accordant.pipeline.proof.stages.last_run import continuing
 from accordant.pipeline.proof.stages.of_spec import (
     ENGINES,
     final_report,
@@ -178,15 +177,12 @@ def report_on(
     each claim gets a verdict.
     """
     options = options_of(settings, pool, selected(one.model, settings.only), search)
-    options = continuing(
-        one,
-        dataclasses.replace(
-            options,
-            sizes=checked_sizes(one.model, settings),
-            needs_texts=is_upgrade,
-            stops_at_bugs=stops_at_bugs,
-            searches_if_unproved=not search,
-        ),
+    options = dataclasses.replace(
+        options,
+        sizes=checked_sizes(one.model, settings),
+        needs_texts=is_upgrade,
+        stops_at_bugs=stops_at_bugs,
+        searches_if_unproved=not search,
     )
     liveness = EarlyLiveness(observer)
     limit = TimeLimit(liveness.observer)

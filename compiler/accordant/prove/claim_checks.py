@@ -10,7 +10,7 @@ from functools import cached_property
 from itertools import islice
 from typing import Final, NamedTuple, NoReturn
 
-from msgspec import Struct
+from msgspec import Struct, structs
 
 from accordant.cache import Cache, key_of
 from accordant.deadline import GRACE, Deadline, allowance, time_left
@@ -37,6 +37,7 @@ from accordant.prove.request import Stopping, Strategy
 from accordant.prove.solve import solve
 from accordant.prove.solvers.light import Light
 from accordant.verdict import Obligation, Proved
+lazy from accordant.prove.counterexample import Context, CounterexampleFinder
 
 _TAUTOLOGY_WORK: Final = 0.3
 """The work after which no further attempt begins to prove a claim without any invariant."""
@@ -105,9 +106,15 @@ class ClaimChecks:
         written = {one.name for one in model.properties} - added
         helpers = self._work.names.difference(written)
         alone = replace(consequence(self._work, claim.name).assuming(helpers), light=self._light)
+        finder = CounterexampleFinder(Context(structs.replace(model, properties=(claim,)), ()))
         (answer,) = solve(
             alone,
-            strategy=Strategy(effort="low", suspects=True),
+            strategy=Strategy(
+                effort="low",
+                failing=lambda some: (
+                    o for o in some if finder.independent([claim.name], _TAUTOLOGY_WORK)
+                ),
+            ),
             stopping=Stopping(timeout=max(time_left(), GRACE), most=_TAUTOLOGY_WORK),
         )
         return isinstance(answer.outcome, Proved)

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Protocol
 from accordant.verdict import Counterexample, Key, Reachable
 
 if TYPE_CHECKING:
-    from accordant.model.system import Eventuality, Model, Property
+    from accordant.model.system import Eventuality, Model
     from accordant.searches import NoveltySearch, Survey
     from accordant.verdict import ScenarioResult
 
@@ -39,27 +39,15 @@ class Findings:
 
 
 @dataclass(frozen=True, slots=True)
-class Unsettled:
-    """Candidate `lemmas` that are neither proved nor dropped, since their selection was ended.
-
-    Any of them might exclude the state before a failing step. So such a step counts only if its
-    state satisfies them all, or if its obligation has `failed` with all of them assumed.
-    """
-
-    lemmas: tuple[Property, ...]
-    failed: frozenset[Key] = frozenset()
-
-
-@dataclass(frozen=True, slots=True)
 class DerivedLemmas:
     """What is known of the lemmas that were read off the code for one model."""
 
     names: frozenset[str] = frozenset()
     """Those that are among the model's properties."""
-    postponed: frozenset[str] = frozenset()
-    """Those of them that are not tried, and so not proved: all their users are blocked anyway."""
-    likely: tuple[Property, ...] = ()
-    """Unproved ones, which a counterexample to induction satisfies if it can."""
-    unsettled: Unsettled | None = None
-    steps: Mapping[Key, Counterexample] = field(default_factory=dict)
-    """Failing steps from states that satisfy all candidates which were not dropped."""
+    steps: Mapping[Key, Counterexample] | None = None
+    """All failing steps, if the instances have been asked with the candidates. No other step is
+    then shown, since a candidate that is not in the model may exclude it."""
+    causes: Mapping[Key, str] = field(default_factory=dict)
+    """The obligations of outlines that fail since a step breaks a lemma, with its name."""
+    is_settled: bool = True
+    """Whether their selection has ended."""

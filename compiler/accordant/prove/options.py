@@ -4,7 +4,6 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from accordant.cache import Cache
-from accordant.prove.effort.policy import FULL, Policy
 from accordant.prove.request import Resources
 from accordant.searches import LIVENESS_STATES
 
@@ -27,8 +26,8 @@ class VerifyOptions:
     cache: Cache | None = None
     pool: WorkerPool | None = None
     """Who proves obligations, in place of `jobs` processes here."""
-    policy: Policy = FULL
-    """How much effort goes into what fails."""
+    is_quick: bool = False
+    """Whether inference, the long search and the solver's longest attempts are left out."""
     skipped: frozenset[str] = frozenset()
     """The names of the stages that do not run."""
     needs_texts: bool = False
@@ -68,6 +67,11 @@ class VerifyOptions:
     """False only where the caller checks a larger system for it."""
     resumes_liveness: bool = False
     """Whether the caller has verdicts on all other claims, and has had a first look at these."""
+
+    @property
+    def ends_at_step(self) -> bool:
+        """Whether the first failing step, or the first obligation that is stuck, ends the run."""
+        return self.is_quick and self.stops_at_bugs
 
     @property
     def resources(self) -> Resources:

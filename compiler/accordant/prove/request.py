@@ -1,18 +1,18 @@
 """The three parts of a request to `solve`: what it may use, how it proceeds, and when it stops."""
 
-from collections.abc import Callable, Container
+from collections.abc import Callable, Container, Iterable
 from dataclasses import dataclass
 from math import inf
 from typing import TYPE_CHECKING
-
-from accordant.prove.effort.policy import FULL, Policy
 
 if TYPE_CHECKING:
     from accordant_common.workers.pool import WorkerPool
 
     from accordant.cache import Cache
     from accordant.prove.theory import Effort
-    from accordant.verdict import Key
+    from accordant.verdict import Key, Obligation
+
+type Failing = Callable[[Iterable[Obligation]], Iterable[Obligation]]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -40,11 +40,9 @@ class Strategy:
     """The goals that come first in each pass."""
     light: bool = True
     """Without it, the second pass is left out."""
-    suspects: bool = False
-    """Whether an answer may be `SUSPECTED`; that suits a caller who next looks for a state."""
-    policy: Policy = FULL
-    """If it is rationed and its patience is used up, the third pass leaves out the claims that have
-    an open goal already. The fourth pass ends when it is stuck, whatever `Stopping.patience` is."""
+    failing: Failing = lambda obligations: ()
+    """Gives those of the obligations that the light encoding leaves open which a step breaks. The
+    prover does not get them."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -55,13 +53,9 @@ class Stopping:
     """In seconds, for all goals."""
     most: float = inf
     """The work after which this process begins no further attempt."""
-    patience: float = inf
-    """Once the failed goals have used so much work, the fourth pass ends."""
     first_failure: bool = False
     """Once a goal has failed, no other is asked."""
     fails_once: bool = False
     """Once a goal has failed, the others of its property are not asked."""
     is_ended: Callable[[], bool] = lambda: False
     """Once this is true after an answer, no other goal is asked."""
-    may_hold: Callable[[Key], bool] = lambda key: False
-    """Whether a goal that a rationed turn has left open is worth the `deep` effort."""

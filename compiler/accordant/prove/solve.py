@@ -67,12 +67,7 @@ NOT_ASKED: Final = Unknown(
 """What is known of the other goals after the first failure, where one is enough."""
 
 POSTPONED: Final = Unknown("the solver's first attempts did not decide it", cause=Cause.POSTPONED)
-"""What is known of a goal that has got only those, since others have used up the patience."""
-
-LEFT_FOR_LATER: Final = Unknown(
-    "it had only the briefest attempt; the next run continues here", cause=Cause.STOPPED_EARLY
-)
-"""What is known of a goal that a quick round has not given to the prover."""
+"""What is known of a goal that has got only those."""
 
 _BRIEF_WORK: Final = 0.15
 """The work after which no further attempt at a goal begins in the third pass."""
@@ -85,17 +80,14 @@ _CONTINUED: Final = ("high only", "highest only")
 
 _LATE: Final = Finding("late", frozenset(), "out of time", 0.0)
 
-_STATE: Final = "the solver found a state in which it fails"
-
-SUSPECTED: Final = Failed("the solver found a state in which it may fail")
-"""What is known of a goal that is probably false, and that the prover has not seen."""
+_BROKEN: Final = Failed("a step of a small instance breaks it")
 
 
 @dataclass(frozen=True, slots=True)
 class Answer:
     """The result of one goal. `core`: the names of the axioms and properties it used.
 
-    A `corollary` derives the property from these in one state. `work` is what the prover spent.
+    A `corollary` derives the property from these in one state.
     """
 
     goal: Goal
@@ -103,7 +95,6 @@ class Answer:
     core: tuple[str, ...]
     seconds: float
     corollary: bool = False
-    work: float = 0.0
 
     @property
     def obligation(self) -> Obligation:
@@ -161,9 +152,7 @@ def solve(
                 on_result(answer)
             if isinstance(answer.outcome, Proved):
                 note_proof(answer.obligation.key, answer.seconds)
-                strategy.policy.refund(answer.obligation.key)
             else:
-                run.open.add(answer.obligation.name)
                 if stopping.fails_once:
                     run.given_up.add(answer.obligation.name)
                 if stopping.first_failure or stopping.is_ended():
@@ -182,19 +171,13 @@ class _Run:
     ) -> None:
         self._end = Deadline(stopping.timeout).after_work(stopping.most)
         self.given_up: set[str] = set()
-        self.open: set[str] = set()
-        """The claims with a goal that has been tried and is not proved."""
-        self._policy = strategy.policy
-        self._left_out: dict[Goal, None] = {}
         self._work = work
         self._seed = resources.seed
         self._jobs = resources.jobs
         self._pool = resources.pool
         self._cache = resources.cache or RunCache(None)
         self._effort = strategy.effort
-        self._patience = stopping.patience
-        self._may_hold = stopping.may_hold
-        self._suspects = strategy.suspects
+        self._failing = strategy.failing
         self._usable = work.names
         self._initial = frozenset(axiom.digest for axiom in work.axioms).union(
             map(total_digest, work.total)
@@ -223,8 +206,11 @@ class _Run:
                 yield answer
             else:
                 hard.append(goal)
-        if hard:
-            yield from self._by_prover(hard)
+        open_ = {goal.obligation.key: goal for goal in hard}
+        for obligation in self._failing(goal.obligation for goal in filter(self._is_wanted, hard)):
+            yield Answer(open_.pop(obligation.key), _BROKEN, (), 0.0)
+        if open_:
+            yield from self._by_prover([*open_.values()])
 
     def _is_wanted(self, goal: Goal) -> bool:
         return goal.obligation.name not in self.given_up
@@ -240,14 +226,10 @@ class _Run:
 
     def _lightly(self, goal: Goal) -> Answer | None:
         begun = time.process_time()
-        status, core = self._work.light.prove(goal, self._usable, self._end)
-        if status == "unsat":
-            self._work.light.store(goal, core, self._cache)
-            return Answer(goal, Proved("solver"), tuple(sorted(core)), time.process_time() - begun)
-        if status == "sat" or (status == "probably sat" and self._suspects):
-            outcome = Failed(_STATE) if status == "sat" else SUSPECTED
-            return Answer(goal, outcome, (), time.process_time() - begun)
-        return None
+        if (core := self._work.light.prove(goal, self._usable, self._end)) is None:
+            return None
+        self._work.light.store(goal, core, self._cache)
+        return Answer(goal, Proved("solver"), tuple(sorted(core)), time.process_time() - begun)
 
     def _without_solver(self, goal: Goal) -> Answer | None:
         """Return the answer if the task is trivial, or the prover's proof of it is stored."""
@@ -272,46 +254,24 @@ class _Run:
     # --- the prover's passes ------------------------------------------------------------------
 
     def _by_prover(self, goals: Sequence[Goal]) -> _Answers:
-        is_alone = len(goals) == 1 and not self._policy.is_rationed and self._patience > 0
-        brief = math.inf if is_alone else _BRIEF_WORK
+        brief = math.inf if len(goals) == 1 else _BRIEF_WORK
         failed = {goal: self._cache.failures(goal.task.digest) for goal in goals}
         # One that has had its moment in an earlier stage waits for the last pass.
-        moment = f"{_MOMENT} {self._policy.claims}"
-        postponed = {goal: 0.0 for goal in goals if moment in failed[goal]}
-        self.open.update(goal.obligation.name for goal in postponed)
+        postponed = {goal: 0.0 for goal in goals if _MOMENT in failed[goal]}
         waiting = deque(_Turn(goal, brief, failed[goal]) for goal in goals if goal not in postponed)
         waiting += (_Turn(goal, math.inf, failed[goal]) for goal in postponed)
         while waiting:
             with closing(self._findings(waiting)) as findings:
                 for turn, finding in findings:
-                    is_brief = turn.work < math.inf
                     turn.failed.update(finding.failed)
-                    if self._deepens(turn, finding):
-                        waiting.appendleft(turn._replace(is_deep=True))
-                        continue
-                    if finding.status != "unsat":
-                        key = turn.goal.obligation.key
-                        self._policy.charge(key, finding.work, is_long=not is_brief)
-                        self.open.add(turn.goal.obligation.name)
+                    is_brief = turn.work < math.inf
                     if finding.status == "late" and is_brief and self._end.remaining > 0:
                         postponed[turn.goal] = finding.seconds
-                        turn.failed[moment] = "unknown", POSTPONED.reason
+                        turn.failed[_MOMENT] = "unknown", POSTPONED.reason
                         waiting.append(_Turn(turn.goal, math.inf, turn.failed))
-                        continue
-                    if finding.status != "unsat":
-                        self._patience -= finding.work
-                    seconds = finding.seconds + postponed.pop(turn.goal, 0.0)
-                    yield self._answer(turn.goal, finding, seconds)
-        for goal in filter(self._is_wanted, postponed):
-            yield Answer(goal, POSTPONED, (), postponed[goal])
-        for goal in self._left_out:
-            yield Answer(goal, LEFT_FOR_LATER, (), 0.0)
-
-    def _deepens(self, turn: _Turn, finding: Finding) -> bool:
-        """Whether a long turn of a quick round is followed by the `deep` effort."""
-        is_long = self._policy.is_rationed and turn.work == math.inf and not turn.is_deep
-        is_open = finding.status in ("unknown", "late") and self._end.remaining > 0
-        return is_long and is_open and self._may_hold(turn.goal.obligation.key)
+                    else:
+                        seconds = finding.seconds + postponed.pop(turn.goal, 0.0)
+                        yield self._answer(turn.goal, finding, seconds)
 
     def _answer(self, goal: Goal, finding: Finding, seconds: float) -> Answer:
         outcome: Outcome = Unknown(finding.reason, cause=finding.cause)
@@ -321,37 +281,18 @@ class _Run:
             self._work.light.note_hard(goal, self._cache)
         elif finding.status == "sat":
             outcome = Failed(finding.reason)
-        elif finding.status == "late" and self._policy.is_rationed and self._end.remaining > 0:
-            outcome = POSTPONED
-        return Answer(goal, outcome, self._named(finding.core), seconds, work=finding.work)
+        return Answer(goal, outcome, self._named(finding.core), seconds)
 
     def _taken(self, waiting: deque[_Turn]) -> Iterator[_Turn]:
         """Take the turns that are still wanted when they are due. Others may be added meanwhile."""
         while waiting:
-            turn = waiting.popleft()
-            if not self._is_wanted(turn.goal):
-                continue
-            policy = self._policy
-            if turn.work == math.inf:
-                if not policy.is_stuck if policy.is_rationed else self._patience > 0:
-                    self._left_out.pop(turn.goal, None)
-                    yield turn
-            elif policy.patience <= 0 and turn.goal.obligation.name in self.open:
-                self._left_out[turn.goal] = None
-                waiting.append(turn._replace(work=math.inf))
-            else:
+            if self._is_wanted((turn := waiting.popleft()).goal):
                 yield turn
 
     def _question(self, number: int, turn: _Turn) -> Question:
         task, left = turn.goal.task, self._end.seconds_left
         near = self._cache.near(task.digest)
-        wanted = "deep" if turn.is_deep else self._effort
-        effort, work = self._policy.turn(wanted, turn.work, len(self.open))
-        without: frozenset[str] = frozenset()
-        if self._policy.is_rationed:
-            claims = frozenset(one.name for one in self._work.source.model.properties)
-            without = claims - self._work.light.relevant(turn.goal, self._usable)
-        return Question(number, task, effort, near, left, work, turn.failed, without)
+        return Question(number, task, self._effort, near, left, turn.work, turn.failed)
 
     @cached_property
     def _prover(self) -> Prover:
@@ -401,4 +342,3 @@ class _Turn(NamedTuple):
     goal: Goal
     work: float
     failed: Failures
-    is_deep: bool = False

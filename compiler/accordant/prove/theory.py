@@ -19,14 +19,12 @@ Effort = Literal[
     "high only",
     "highest only",
     "z3 only",
-    "deep",
 ]
 """How much is tried, least first. `minimal` is for attempts that are expected to fail often, such
 as those with few candidate lemmas, or without hints. `low` is `normal` with small budgets.
 
 `high only` and `highest only` leave out the attempts of the effort before, which have failed.
-`z3 only` is `normal` without model-based instantiation. `deep` is one attempt with a large budget,
-for a quick round that has found no failing step."""
+`z3 only` is `normal` without model-based instantiation."""
 
 
 type Failures = dict[str, tuple[Literal["sat", "unknown"], str]]
@@ -68,14 +66,13 @@ class Finding:
 
     `unsat`: proved, from the hypotheses with the digests `core`. `sat`: with all hypotheses
     the solver found a state. `unknown`: it gave up; `reason` in its words. `late`: the time or the
-    work ran out. `work` is that of all attempts, and `failed` has them if there is no proof.
+    work ran out. `failed` has the attempts if there is no proof.
     """
 
     status: Literal["unsat", "sat", "unknown", "late"]
     core: frozenset[str]
     reason: str
     seconds: float
-    work: float = 0.0
     failed: Failures = field(default_factory=dict)
     is_incomplete: bool = False
     """Whether it is `unknown` since the laws of lists and maps do not suffice."""

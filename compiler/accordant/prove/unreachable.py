@@ -24,6 +24,7 @@ from accordant.model.term import (
     negation,
     symbols_of,
 )
+from accordant.prove.counterexample import Context, CounterexampleFinder
 from accordant.prove.hypotheses.used_assumptions import work_of
 from accordant.prove.request import Resources, Stopping, Strategy
 from accordant.prove.solve import NOT_ASKED, solve
@@ -51,10 +52,11 @@ def unreachable(
         model = without(left)
         claimed = {one.name: one for one in lemmas.values()}
         model = replace(model, properties=(*model.properties, *claimed.values()))
+        finder = CounterexampleFinder(Context(model, model.properties, tuple(facts)))
         answers = solve(
             work_of(model, facts, lemmas=False, only=claimed),
             resources=Resources(cache=cache),
-            strategy=Strategy(effort="low", suspects=True),
+            strategy=Strategy(effort="low", failing=finder.failing),
             stopping=Stopping(
                 timeout=deadline.seconds_left, most=deadline.work_left, fails_once=True
             ),

@@ -341,7 +341,7 @@ def _excluded(work: Obligations, name: str) -> bool:
     goal = exclusion(work, action)
     if work.model.resumes(action):  # an `await` that is never reached is only a note
         every = work.names
-        return work.light.prove(goal, every, allowance(_NOTE_WORK)).status == "unsat"
+        return work.light.prove(goal, every, allowance(_NOTE_WORK)) is not None
     return _holds(replace(work, goals=(goal,)))
 
 
@@ -371,13 +371,14 @@ def _followers(
     one does not settles most of the rest.
     """
     deadline = allowance(_NOTE_WORK)
-    statuses: dict[str, str] = {}
-    for name in names:
-        implied = consequence(work, name)
-        others = implied.names
-        statuses[name] = work.light.prove(implied.goals[0], others, deadline).status
-    found = {name for name, status in statuses.items() if status == "unsat"}
-    if not (open_ := [name for name, status in statuses.items() if status == "unknown"]):
+    implied = {name: consequence(work, name) for name in names}
+    light = work.light
+    found = {
+        n
+        for n, one in implied.items()
+        if light.prove(one.goals[0], one.names, deadline) is not None
+    }
+    if not (open_ := [name for name in names if name not in found]):
         return frozenset(found)
     try:
         independent = limited(None, lambda: finder.independent(open_, deadline.work_left))

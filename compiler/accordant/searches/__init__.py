@@ -5,57 +5,46 @@ check that a spec is not vacuous. Each name is imported on first use, since some
 """
 
 lazy from accordant.modelcheck import LATE, LIVENESS_STATES, MORE_TIME, RAISE_LIMITS
-lazy from accordant.modelcheck.bmc.sat import FALSE_LITERAL, Literal
-lazy from accordant.modelcheck.bmc.symbolic_clocks import round_clocks
-lazy from accordant.modelcheck.bmc.symbolic_search import BeyondLimits
-lazy from accordant.modelcheck.bmc.symbolic_unrolling import SymbolicUnrolling, with_free_parameters
-lazy from accordant.modelcheck.bmc.transition import State, Transition
 lazy from accordant.modelcheck.bug_search import Search
 lazy from accordant.modelcheck.confirm import confirm, confirm_initial, confirm_step
 lazy from accordant.modelcheck.instances.enumeration import (
-    induction_scopes,
-    resized_scopes,
+    induction_instances,
+    small_instance,
     uneven_scopes,
 )
 lazy from accordant.modelcheck.instances.needs import claim_needs
-lazy from accordant.modelcheck.instances.scope import (
-    Scope,
-    is_single,
-    uniform_scopes,
-    with_parameters,
-)
+lazy from accordant.modelcheck.instances.scope import Scope, uniform_scopes, voters_of
 lazy from accordant.modelcheck.liveness.instances import Survey
 lazy from accordant.modelcheck.novelty.search import NoveltySearch
 lazy from accordant.modelcheck.replay import ReplayError, is_initial, take
+lazy from accordant.modelcheck.shortening import spare_sorts
+lazy from accordant.modelcheck.small_instance.bounded_search import BeyondLimits
+lazy from accordant.modelcheck.small_instance.step_queries import Outcome, Query, StepQueries
 
 __all__ = [
-    "FALSE_LITERAL",
     "LATE",
     "LIVENESS_STATES",
     "MORE_TIME",
     "RAISE_LIMITS",
     "BeyondLimits",
-    "Literal",
     "NoveltySearch",
+    "Outcome",
+    "Query",
     "ReplayError",
     "Scope",
     "Search",
-    "State",
+    "StepQueries",
     "Survey",
-    "SymbolicUnrolling",
-    "Transition",
     "claim_needs",
     "confirm",
     "confirm_initial",
     "confirm_step",
-    "induction_scopes",
+    "induction_instances",
     "is_initial",
-    "is_single",
-    "resized_scopes",
-    "round_clocks",
+    "small_instance",
+    "spare_sorts",
     "take",
     "uneven_scopes",
     "uniform_scopes",
-    "with_free_parameters",
-    "with_parameters",
+    "voters_of",
 ]

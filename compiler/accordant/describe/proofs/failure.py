@@ -61,6 +61,8 @@ _EXCLUDING = (
     "`{}` at the end of the spec."
 )
 
+_STUCK = "No step of a small instance breaks it, and the solver is stuck there."
+
 _NOT_DECIDED = (Cause.SOLVER_GAVE_UP, Cause.INCOMPLETE_THEORY, Cause.MAY_FAIL)
 """The causes for which an obligation needs a further line, and not just further attempts."""
 
@@ -139,7 +141,7 @@ def failure_of(report: Report, path: str) -> Failure | None:
 @optional("the advice", "")
 def _other_spelling(report: Report, chosen: ObligationResult | None) -> str:
     """Quote a hidden `exists` if an obligation is undecided. One of its own claim comes first."""
-    if chosen is None or not has_cause(chosen.verdict, *_NOT_DECIDED, Cause.POSTPONED):
+    if chosen is None or not has_cause(chosen.verdict, *_NOT_DECIDED) or report.not_tried:
         return ""
     found = (one for one in hidden_exists(report.model) if one[0] not in report.inferred.names)
     return min(found, key=lambda one: one[0] != chosen.obligation.name, default=("", ""))[1]
@@ -256,10 +258,10 @@ def _line_for(report: Report, chosen: ObligationResult, nodes: Mapping[str, Node
             "The proof needs a `fact` about these quorums, so add one. No invariant is missing: no "
             "small state like this has quorums that meet the thresholds."
         )
+    if not isinstance(chosen.verdict, Refuted):
+        return _STUCK
     if action is None:
         return "Correct the claim or the initial values."
-    if not isinstance(chosen.verdict, Refuted):
-        return f"Such a step usually lacks an invariant. {invariant_to_write(model, chosen)}"
     found = chosen.verdict.counterexample
     condition = "If the state before the step is unreachable,"
     advice = remedy(report.model, node.span, action)

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from typing import Literal
 
 from accordant.diagnostics import Span
-from accordant.verdict import FactProved, ObligationResult, PropertyResult, Proved, Report
+from accordant.verdict import Cause, FactProved, ObligationResult, PropertyResult, Proved, Report
 
 type Kind = Literal["safety", "assertion", "invariant", "fact"]
 type Status = Literal["proved", "refuted", "open", "blocked"]
@@ -50,7 +50,10 @@ def proof_graph(report: Report) -> dict[str, Node]:
     attempted = {result.obligation.name for result in (*report.obligations, *attempt.obligations)}
     nodes = {}
     for name, one in (own | further).items():
-        status: Status = "blocked" if name in attempted and name not in failed else "open"
+        if one.cause is Cause.NOT_CHECKED and failed:  # a failing step has ended the round
+            continue
+        is_tried = name in attempted or bool(one.depends_on)
+        status: Status = "blocked" if is_tried and name not in failed else "open"
         nodes[name] = Node(
             name,
             one.property.kind,

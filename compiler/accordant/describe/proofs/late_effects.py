@@ -9,7 +9,7 @@ from accordant.verdict import ObligationResult
 
 
 def late_effects(model: Model, open_: Iterable[ObligationResult]) -> str:
-    """Say that only late effects are open, and how to cover them. Empty if any other step is."""
+    """Say how to cover the late effects that are open. Empty if any other step is open."""
     sites: dict[str | None, CallSite] = {}
     for result in open_:
         action = result.obligation.action
@@ -19,7 +19,7 @@ def late_effects(model: Model, open_: Iterable[ObligationResult]) -> str:
         sites.setdefault(part[0].lands, part[0])
     names = " or ".join(f"{site.service}.{site.operation}" for site in sites.values())
     return (
-        f"Only late effects of calls are open: a call of {names} can still take effect after its "
-        "caller has stopped waiting. At the end of the spec, write an `invariant` on what is true "
-        "of every call that is `delayed`, whichever task has made it."
+        f"A call of {names} can still take effect after its caller has stopped waiting. At the end "
+        "of the spec, write an `invariant` on what is true of every call that is `delayed`, "
+        "whichever task has made it."
     )

@@ -28,7 +28,7 @@ from accordant.model.layout import symbols_in
 from accordant.model.system import Axiom, Eventuality, Linearizability, Model, Possibility
 from accordant.model.term import Symbol, symbols_of
 from accordant.model.text import show_condition
-from accordant.prove.effort.stopped_checks import LONG_LOOK
+from accordant.prove.stopped_checks import LONG_LOOK
 from accordant.report.text.instances import MONOTONE, deep_text, seen, skipped
 from accordant.report.text.outlines import outline_of
 from accordant.report.text.plurals import plural

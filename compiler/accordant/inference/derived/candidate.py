@@ -17,6 +17,8 @@ class Kind(Enum):
     """As a fact, but it lists the ways in which something can have come about, so it is large."""
     CARRIED = auto()
     """An outline's formula, for a late call or an output, or a guess. It may well be false."""
+    GUESS = auto()
+    """It may well be false, and may need its own preconditions."""
     PRECONDITION = auto()
     """What must hold before a task continues, if that step is to keep a claim."""
 

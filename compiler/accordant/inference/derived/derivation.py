@@ -5,9 +5,12 @@ from collections.abc import Iterable, Sequence
 from accordant.deadline import Deadline
 from accordant.inference.derived import (
     agreement,
+    at_most_one,
     consumed,
+    exchanges,
     fresh,
     locks,
+    other_members,
     pairs,
     places,
     records,
@@ -17,7 +20,7 @@ from accordant.inference.derived.candidate import Candidate, Kind
 from accordant.inference.derived.flow import Flow
 from accordant.inference.derived.late_calls import of_late_calls, of_outputs
 from accordant.inference.derived.lemmas import lemmas
-from accordant.inference.derived.preconditions import of_preconditions, preconditions
+from accordant.inference.derived.preconditions import of_guesses, of_preconditions, preconditions
 from accordant.model.system import Model
 
 
@@ -48,9 +51,10 @@ def further(flow: Flow, deadline: Deadline, loops: Sequence[Candidate] = ()) -> 
         found += (*agreement.lemmas(flow, supply), *consumed.lemmas(flow, supply))
         found += pairs.of_field(flow, supply)
     found += (*locks.lemmas(flow), *scopes.lemmas(flow.model))
-    outputs = [*of_outputs(flow, flow.model.outlines)]
-    if outputs:
-        found += (*outputs, *preconditions(flow, outputs))
+    found += exchanges.lemmas(flow)
+    found += (*other_members.lemmas(flow), *at_most_one.lemmas(flow))
+    outputs = dict.fromkeys(of_outputs(flow, flow.model.outlines))
+    found += (*outputs, *of_guesses(flow, outputs))
     if loops:
         found += (*loops, *of_late_calls(flow, loops))
     return [*dict.fromkeys(found)]
@@ -59,5 +63,8 @@ def further(flow: Flow, deadline: Deadline, loops: Sequence[Candidate] = ()) -> 
 def supporting(flow: Flow, deadline: Deadline, failed: Iterable[Candidate]) -> list[Candidate]:
     """Return candidates that may prove some which have `failed`. Raises `OutOfTime`."""
     flow.deadline = deadline
-    goals = [candidate for candidate in failed if candidate.kind is Kind.PRECONDITION]
-    return [*dict.fromkeys(of_preconditions(flow, goals))]
+    failed = [*failed]
+    found = [*of_preconditions(flow, (one for one in failed if one.kind is Kind.PRECONDITION))]
+    before = of_guesses(flow, (one for one in failed if one.kind is Kind.GUESS))
+    # That only one task is about to call rests on only one having got the answer that leads there.
+    return [*dict.fromkeys((*found, *before, *of_guesses(flow, before)))]

@@ -56,7 +56,12 @@ def preconditions(flow: Flow, carried: Iterable[Candidate]) -> Iterator[Candidat
     model = flow.model
     goals: list[tuple[str | Candidate, Term]] = [(p.name, p.formula) for p in model.properties]
     goals += ((candidate, candidate.formula) for candidate in carried)
-    return _preconditions(flow, goals, again=False)
+    return _preconditions(flow, goals, of_claims=True)
+
+
+def of_guesses(flow: Flow, guesses: Iterable[Candidate]) -> list[Candidate]:
+    """Return those of some candidates alone."""
+    return [*dict.fromkeys(_preconditions(flow, [(one, one.formula) for one in guesses]))]
 
 
 def of_preconditions(flow: Flow, failed: Iterable[Candidate]) -> Iterator[Candidate]:
@@ -70,7 +75,11 @@ def of_preconditions(flow: Flow, failed: Iterable[Candidate]) -> Iterator[Candid
 
 
 def _preconditions(
-    flow: Flow, goals: Sequence[tuple[str | Candidate, Term]], *, again: bool
+    flow: Flow,
+    goals: Sequence[tuple[str | Candidate, Term]],
+    *,
+    again: bool = False,
+    of_claims: bool = False,
 ) -> Iterator[Candidate]:
     """Yield those of some goals. If these are preconditions `again`, only shared state counts."""
     model = flow.model
@@ -79,11 +88,11 @@ def _preconditions(
     read_after: dict[str | Candidate, Set[Symbol]] = {
         claim.name: symbols_of(claim.of_steps) for claim in model.properties if claim.of_steps
     }
-    for path in flow.paths:
+    for path in flow.paths if goals or of_claims else ():
         if model.resumes(path.action) is None:
             continue
         flow.deadline.check()
-        assertions = () if again else path.action.assertions
+        assertions = path.action.assertions if of_claims else ()
         found: list[tuple[str | Candidate, Term]] = [
             (assertion.name, path.read(assertion.formula)) for assertion in assertions
         ]

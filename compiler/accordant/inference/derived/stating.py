@@ -2,9 +2,11 @@
 
 import json
 import re
+from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Set
 from contextlib import suppress
 from dataclasses import replace
+from functools import cache
 from itertools import count
 
 from accordant.finite.domains.collections import computed_sorts
@@ -113,41 +115,65 @@ class Writer:
                 }
 
 
-def declarations(
-    model: Model,
-    candidates: Iterable[Candidate],
-    taken: Collection[str] = (),
-    abstract: Model | None = None,
-) -> dict[Candidate, Declaration]:
-    """Return a declaration for each candidate that a model can have. Equal ones share it.
+class Statements:
+    """States candidates as lemmas of one model, with names that are not `taken`.
 
     Most are terms, which need not be compiled, and need not be expressible in the language. Others
     are only text: the type checker must see that a sum or a range is finite, and only a compiled
     lemma about a payload has a form in the `abstract` model.
     """
-    writer = Writer(model)
-    computed = computed_sorts(model)
-    plain = frozenset((abstract or model).symbols)
-    names = {*writer.printer.reserved, *taken, *(claim.name for claim in model.properties)}
-    found: dict[Candidate, Declaration] = {}
-    known: dict[str, Declaration] = {}
-    for candidate in candidates:
-        formula = writer.plain(candidate.formula)
-        if isinstance(formula, Truth) or is_larger(formula, _SIZE, _DEPTH):
-            continue
-        text = writer.text(formula)
-        term = ""
-        if is_guarded(formula, computed) and (not text or symbols_of(formula) <= plain):
+
+    def __init__(
+        self, model: Model, taken: Collection[str] = (), abstract: Model | None = None
+    ) -> None:
+        self._writer = Writer(model)
+        self._rewritten = cache(self._writer.plain)
+        self._computed = computed_sorts(model)
+        self._plain = frozenset((abstract or model).symbols)
+        self._taken = {
+            *self._writer.printer.reserved,
+            *taken,
+            *(one.name for one in model.properties),
+        }
+        self._numbers: defaultdict[str, Iterator[int]] = defaultdict(lambda: count(1))
+
+    def name(self, candidate: Candidate) -> str:
+        """Return a new name."""
+        words = "_".join(re.findall(r"[a-z0-9]+", candidate.subject.lower().replace("ghost.", "")))
+        numbered = (f"derived_{words}_{number}" for number in self._numbers[words])
+        self._taken.add(name := next(name for name in numbered if name not in self._taken))
+        return name
+
+    def formula(self, candidate: Candidate) -> Term | None:
+        """Return what a candidate's lemma says; None if that is trivial or too large."""
+        formula = self._rewritten(candidate.formula)
+        return None if isinstance(formula, Truth) or is_larger(formula, _SIZE, _DEPTH) else formula
+
+    def needs_text(self, formula: Term) -> bool:
+        """Whether a lemma may have to be compiled."""
+        return not (symbols_of(formula) <= self._plain and is_guarded(formula, self._computed))
+
+    def declaration(self, name: str, formula: Term) -> Declaration | None:
+        """Return a lemma with its text and its term; None if it can have neither."""
+        text, term = self._writer.text(formula), ""
+        if is_guarded(formula, self._computed) and not (text and self.needs_text(formula)):
             with suppress(ValueError):
                 term = json.dumps(to_json(formula))
-        if not (content := text or term):
+        return Declaration(name, _declared(name, text), term=term) if text or term else None
+
+
+def declarations(model: Model, candidates: Iterable[Candidate]) -> dict[Candidate, Declaration]:
+    """Return a declaration for each candidate that a model can have. Equal ones share it."""
+    statements = Statements(model)
+    found: dict[Candidate, Declaration] = {}
+    known: dict[Term, Declaration | None] = {}
+    for candidate in candidates:
+        if (formula := statements.formula(candidate)) is None:
             continue
-        if content not in known:
-            words = re.findall(r"[a-z0-9]+", candidate.subject.lower().replace("ghost.", ""))
-            numbered = (f"derived_{'_'.join(words)}_{number}" for number in count(1))
-            names.add(name := next(name for name in numbered if name not in names))
-            known[content] = Declaration(name, _declared(name, text), term=term)
-        found[candidate] = known[content]
+        if formula not in known:
+            known[formula] = statements.declaration(statements.name(candidate), formula)
+        if (lemma := known[formula]) is not None:
+            found[candidate] = lemma
     return found
 
 

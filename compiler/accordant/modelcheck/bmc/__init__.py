@@ -1,1 +1,1 @@
-"""Bounded model checking: steps grounded to circuits, for a SAT solver or Z3."""
+"""Circuits and their solvers, and the steps of a model without integers as a circuit for SAT."""

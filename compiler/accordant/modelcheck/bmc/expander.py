@@ -15,7 +15,7 @@ variable by variable, an equality with the bound variable replaces the loop over
 a conjunct that is false ends the round, and the results of a quantified formula are kept by
 the values of its free variables.
 
-Integers, lists and maps have no finite carrier. `symbolic` adds them.
+Integers, lists and maps have no finite carrier. `small_instance` is for models with these.
 """
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence

@@ -8,7 +8,7 @@ Calculus, 1968) are made only for the gates that a question needs.
 This module knows nothing of models and terms.
 """
 
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
 from itertools import chain, pairwise
@@ -196,10 +196,14 @@ class Solver:
 
 @dataclass(frozen=True, slots=True)
 class Assignment:
-    """A solution: the variables that are `true`, and the values of integer nodes (see `smt`)."""
+    """A solution: the variables that are `true`, and the values of integer nodes (see `smt`).
+
+    `computed` has the values of the gates and nodes that have been asked for.
+    """
 
     true: frozenset[Literal]
     integers: dict[int, int] = field(default_factory=dict)
+    computed: dict[int, int] = field(default_factory=dict)
 
     def __getitem__(self, node: int) -> int:
         return self.integers.get(node, 0)
@@ -213,7 +217,7 @@ class SolvedCircuit(Circuit):
 
     def __init__(self) -> None:
         super().__init__()
-        self.assignment = Assignment(frozenset())
+        self.assignment = Assignment(frozenset([TRUE_LITERAL]))
         self._defined: set[int] = set()
         self._counted = 0
 
@@ -242,6 +246,39 @@ class SolvedCircuit(Circuit):
             self.assignment = Assignment(self.sat.model)
         return found
 
+    def core(self) -> set[Literal]:
+        """Return assumptions that suffice for the last answer, which was that there is none."""
+        return {*self.sat.core()}
+
+    def is_true(self, literal: Literal) -> bool:
+        """Whether a literal is true in the last solution, even if no question has needed it."""
+        return bool(self.value_of(abs(literal))) == (literal > 0)
+
+    def value_of(self, root: int) -> int:
+        """Return the value of a variable or gate there. Its operands may be nested to any depth."""
+        computed = self.assignment.computed
+        waiting = [] if root in computed else [self._evaluation(root)]
+        while waiting:
+            if needed := next(waiting[-1], 0):
+                waiting.append(self._evaluation(needed))
+            else:
+                waiting.pop()
+        return computed[root]
+
+    def _evaluation(self, part: int) -> Iterator[int]:
+        """Compute a value, and yield each operand that has to be computed first."""
+        computed = self.assignment.computed
+        if (operands := self._operands.get(part)) is None:
+            computed[part] = part in self.assignment.true
+            return
+        for one in operands:
+            if abs(one) not in computed:
+                yield abs(one)
+            if computed[abs(one)] != (one > 0):
+                computed[part] = False
+                return
+        computed[part] = True
+
     def prefer(self, kept: list[Literal], soft: Sequence[Literal], deadline: Deadline) -> None:
         """Extend `kept` by a maximal satisfiable subset of `soft` literals, the earlier ones first.
 
@@ -249,10 +286,8 @@ class SolvedCircuit(Circuit):
         """
         waiting = [[literal for literal in soft if abs(literal) != TRUE_LITERAL]]
         while waiting:
-            some, true = waiting.pop(), self.assignment.true
-            # A solution may give any value to a gate that no question has needed.
-            met = all(one in true and abs(one) not in self._operands for one in some)
-            if met or self.solve([*kept, *some], deadline):
+            some = waiting.pop()
+            if all(map(self.is_true, some)) or self.solve([*kept, *some], deadline):
                 kept += some
             elif half := len(some) // 2:
                 waiting += [some[half:], some[:half]]

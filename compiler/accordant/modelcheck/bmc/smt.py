@@ -1,14 +1,16 @@
 """Circuits with integers, and Z3 to solve them.
 
 An integer is a *node* of the circuit, known by its number as a gate is. A comparison of nodes is a
-literal. Every gate and node gets its Z3 term when it is made, through Z3's C interface, since the
-Python objects around terms cost several times as much. The terms live as long as the circuit.
+literal. A gate or node gets its Z3 term when a question first needs it, through Z3's C interface,
+since the Python objects around terms cost several times as much.
 
 This module knows nothing of models and terms, apart from the operators.
 """
 
+import re
 import threading
-from collections.abc import Callable, Iterable, Iterator, Sequence
+import typing
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from functools import cached_property
 from math import inf
@@ -28,14 +30,32 @@ from accordant.modelcheck.bmc.sat import (
 
 type Node = int
 
-_OPERATIONS: Final = {"+": z3.Z3_mk_add, "-": z3.Z3_mk_sub, "*": z3.Z3_mk_mul}
-_DIVISIONS: Final = {"//": z3.Z3_mk_div, "%": z3.Z3_mk_mod}
+_VARIADIC: Final = {
+    "and": z3.Z3_mk_and,
+    "+": z3.Z3_mk_add,
+    "-": z3.Z3_mk_sub,
+    "*": z3.Z3_mk_mul,
+}
+_OTHERS: Final = {
+    "//": z3.Z3_mk_div,
+    "%": z3.Z3_mk_mod,
+    "<=": z3.Z3_mk_le,
+    "=": z3.Z3_mk_eq,
+    "if": z3.Z3_mk_ite,
+}
+
+type _Kind = Operator | typing.Literal["<=", "=", "if", "number", "unknown"]
+
+_DEFINITION: Final = re.compile(r"\(define-fun v(\d+) \(\) \w+\s+(\(- )?(true|\d+)")
 
 _SMALL: Final = 1 << 64
 """Ranges are kept only for integers that are near enough to be listed."""
 
 _STEP_WORK: Final = 3e-7
 """The work of one of the steps that Z3 counts (`rlimit`)."""
+
+_TERM_WORK: Final = 3e-5
+"""The work of giving Z3 one term."""
 
 _MOST: Final = (1 << 32) - 1
 """The greatest value of Z3's limits."""
@@ -48,51 +68,30 @@ _LATE: Final = 0.5
 
 
 class IntegerCircuit(SolvedCircuit):
-    """A growing circuit that Z3 solves.
+    """A growing circuit that Z3 solves."""
 
-    `limits`: the greatest sizes that solutions are restricted to, by what has such a size.
-    """
-
-    gate_work = 3e-5
+    gate_work = 1e-5
 
     def __init__(self) -> None:
         super().__init__()
-        self._solver = z3.SimpleSolver(ctx=z3.Context())
-        self._context = self._solver.ctx.ref()
-        self._kept = z3.AstVector(ctx=self._solver.ctx)
-        self._bool, self._int = z3.BoolSort(self._solver.ctx), z3.IntSort(self._solver.ctx)
-        self._formulas: dict[Literal, Any] = {}
-        self._terms: list[Any] = []  # by node
+        self._kinds: dict[int, _Kind] = {}  # of all that is no variable and no conjunction
         self._made: dict[tuple[object, ...], int] = {}  # nodes and comparisons, by their parts
         self._numbers: dict[Node, int] = {}
         self._ranges: dict[Node, tuple[float, float]] = {}
         self._far: Node | None = None
+        self._terms: dict[int, Any] = {}  # by node or literal
+        self._switches: dict[Literal, Literal] = {}
+        self._names: dict[int, int] = {}  # the variables, by the addresses of their terms
+        self._core: set[Literal] | None = None
         self._steps = 0
         self._interrupted = False
-        self.limits: dict[str, int] = {}
-        self._assumed: dict[Literal, Any] = {}
-        self._formulas[TRUE_LITERAL] = self._keep(z3.Z3_mk_true(self._context))
 
     # --- building -----------------------------------------------------------------------------
 
-    def variable(self) -> Literal:
-        """Return a new free variable."""
-        variable = super().variable()
-        self._formulas[variable] = self._constant(f"b{variable}", self._bool)
-        return variable
-
-    def conjunction(self, literals: Iterable[Literal]) -> Literal:
-        """Return a literal that is true exactly if all of `literals` are."""
-        gate = super().conjunction(literals)
-        if abs(gate) not in self._formulas:
-            operands = _array([self._formula(operand) for operand in self._operands[gate]])
-            self._formulas[gate] = self._keep(z3.Z3_mk_and(self._context, *operands))
-        return gate
-
     def unknown(self) -> Node:
         """Return a new free integer."""
-        self._terms.append(self._constant(f"i{len(self._terms)}", self._int))
-        return len(self._terms) - 1
+        self._kinds[node := self.variable()] = "unknown"
+        return node
 
     @cached_property
     def far(self) -> Node:
@@ -122,8 +121,10 @@ class IntegerCircuit(SolvedCircuit):
 
     def number(self, value: int) -> Node:
         """Return the node of a constant."""
-        node = self._node((value,), z3.Z3_mk_numeral, str(value), self._int.ast)
-        self._numbers[node] = value
+        if (node := self._made.get((value,))) is None:
+            node = self._made[value,] = self.variable()
+            self._kinds[node] = "number"
+            self._numbers[node] = value
         return node
 
     def operation(self, operator: Operator, left: Node, right: Node) -> Node:
@@ -136,12 +137,9 @@ class IntegerCircuit(SolvedCircuit):
             return right
         if self._far in (left, right):
             return self.far
-        key, sides = (operator, left, right), [self._terms[left], self._terms[right]]
-        if operator in _DIVISIONS:
-            return self._node(key, _DIVISIONS[operator], *sides)
-        node = self._node(key, _OPERATIONS[operator], *_array(sides))
+        node = self._node(operator, left, right)
         (a, b), (c, d) = self.range_of(left), self.range_of(right)
-        if operator == "*" or not all(abs(end) < _SMALL for end in (a, b, c, d)):
+        if operator not in ("+", "-") or not all(abs(end) < _SMALL for end in (a, b, c, d)):
             return node
         return (
             self.narrow(node, a + c, b + d) if operator == "+" else self.narrow(node, a - d, b - c)
@@ -153,8 +151,7 @@ class IntegerCircuit(SolvedCircuit):
             return then
         if condition == FALSE_LITERAL:
             return otherwise
-        parts = (self._formula(condition), self._terms[then], self._terms[otherwise])
-        node = self._node((condition, then, otherwise), z3.Z3_mk_ite, *parts)
+        node = self._node("if", condition, then, otherwise)
         (a, b), (c, d) = self.range_of(then), self.range_of(otherwise)
         return self.narrow(node, min(a, c), max(b, d))
 
@@ -165,7 +162,7 @@ class IntegerCircuit(SolvedCircuit):
             return TRUE_LITERAL
         if left == self._far or d < a:
             return FALSE_LITERAL
-        return self._comparison(z3.Z3_mk_le, left, right)
+        return self._node("<=", left, right)
 
     def equal(self, left: Node, right: Node) -> Literal:
         """Return the literal of `left = right`."""
@@ -174,48 +171,119 @@ class IntegerCircuit(SolvedCircuit):
         (a, b), (c, d) = self.range_of(left), self.range_of(right)
         if b < c or d < a or self._far in (left, right):
             return FALSE_LITERAL
-        return self._comparison(z3.Z3_mk_eq, min(left, right), max(left, right))
+        return self._node("=", min(left, right), max(left, right))
 
-    def _node(self, key: tuple[object, ...], make: Callable[..., Any], *parts: Any) -> Node:
-        if key not in self._made:
-            self._made[key] = len(self._terms)
-            self._terms.append(self._keep(make(self._context, *parts)))
-        return self._made[key]
+    def _node(self, kind: _Kind, *parts: int) -> int:
+        if (node := self._made.get(key := (kind, *parts))) is None:
+            node = self._made[key] = self.variable()
+            self._kinds[node] = kind
+            self._operands[node] = parts
+        return node
 
-    def _comparison(self, make: Callable[..., Any], left: Node, right: Node) -> Literal:
-        key = (make, left, right)
-        if key not in self._made:
-            literal = self._made[key] = super().variable()
-            made = make(self._context, self._terms[left], self._terms[right])
-            self._formulas[literal] = self._keep(made)
-        return self._made[key]
+    def _evaluation(self, part: int) -> Iterator[int]:
+        kind = self._kinds.get(part)
+        return super()._evaluation(part) if kind is None else self._of_integers(part, kind)
 
-    def _formula(self, literal: Literal) -> Any:
-        if literal not in self._formulas:
-            negated = z3.Z3_mk_not(self._context, self._formulas[-literal])
-            self._formulas[literal] = self._keep(negated)
-        return self._formulas[literal]
+    def _of_integers(self, part: int, kind: _Kind) -> Iterator[int]:
+        computed, operands = self.assignment.computed, self._operands.get(part, ())
+        yield from (abs(one) for one in operands if abs(one) not in computed)
+        match kind:
+            case "number":
+                computed[part] = self._numbers[part]
+            case "unknown":
+                computed[part] = self.assignment[part]
+            case "if":
+                test, then, otherwise = operands
+                computed[part] = computed[then if computed[abs(test)] == (test > 0) else otherwise]
+            case "<=" | "=":
+                left, right = map(computed.__getitem__, operands)
+                computed[part] = left <= right if kind == "<=" else left == right
+            case _:
+                computed[part] = calculate(kind, computed[operands[0]], computed[operands[1]])
 
-    def _constant(self, name: str, sort: Any) -> Any:
-        symbol = z3.Z3_mk_string_symbol(self._context, name)
-        return self._keep(z3.Z3_mk_const(self._context, symbol, sort.ast))
+    # --- Z3's terms ---------------------------------------------------------------------------
 
-    def _keep(self, term: Any) -> Any:
-        """Keep a term alive until the vector is freed.
+    @cached_property
+    def _solver(self) -> Any:
+        solver = z3.SimpleSolver(ctx=z3.Context())
+        solver.set("relevancy", 0)
+        return solver
 
-        A reference that is never released makes the deletion of the context take quadratic time.
-        """
-        z3.Z3_ast_vector_push(self._context, self._kept.vector, term)
+    @cached_property
+    def _kept(self) -> Any:
+        """Keeps terms alive. A reference that is never released makes deleting a context slow."""
+        return z3.AstVector(ctx=self._solver.ctx)
+
+    @cached_property
+    def _sorts(self) -> tuple[Any, Any]:
+        return z3.BoolSort(self._solver.ctx), z3.IntSort(self._solver.ctx)
+
+    def _term(self, root: int) -> Any:
+        terms, context, kept = self._terms, self._solver.ctx.ref(), self._kept.vector
+
+        def operand(one: int) -> Any:
+            if one not in terms:
+                terms[one] = z3.Z3_mk_not(context, terms[-one])
+                z3.Z3_ast_vector_push(context, kept, terms[one])
+            return terms[one]
+
+        new, waiting = set[int](), [abs(root)]
+        for part in waiting:
+            if part not in new and part not in terms:
+                new.add(part)
+                waiting += map(abs, self._operands.get(part, ()))
+        for part in sorted(new):  # each comes after its own parts
+            kind: str = self._kinds.get(part, "and")
+            if not (operands := [*map(operand, self._operands.get(part, ()))]):
+                terms[part] = self._leaf(part, kind)
+            elif kind in _VARIADIC:
+                terms[part] = _VARIADIC[kind](context, *_array(operands))
+            else:
+                terms[part] = _OTHERS[kind](context, *operands)
+            z3.Z3_ast_vector_push(context, kept, terms[part])
+        spend(_TERM_WORK * len(new))
+        return operand(root)
+
+    def _leaf(self, part: int, kind: str) -> Any:
+        context, sort = self._solver.ctx.ref(), self._sorts[kind != "and"].ast
+        if part == TRUE_LITERAL:
+            return z3.Z3_mk_true(context)
+        if kind == "number":
+            return z3.Z3_mk_numeral(context, str(self._numbers[part]), sort)
+        term = z3.Z3_mk_const(context, z3.Z3_mk_string_symbol(context, f"v{part}"), sort)
+        self._names[term.value] = part
         return term
 
     # --- solving ------------------------------------------------------------------------------
 
     def require(self, clauses: Iterable[Sequence[Literal]]) -> None:
         """Add clauses. Raises `OutOfTime` if Z3 has not read them by the enclosing time limit."""
-        formulas = [self._formula(self.disjunction(clause)) for clause in clauses]
+        formulas = [self._term(self.disjunction(clause)) for clause in clauses]
+        context = self._solver.ctx.ref()
         with self._until_the_time_limit():
             for formula in formulas:
-                z3.Z3_solver_assert(self._context, self._solver.solver, formula)
+                z3.Z3_solver_assert(context, self._solver.solver, formula)
+
+    def prepare(self, literals: Iterable[Literal]) -> None:
+        """Let Z3 read some literals that it will assume. It assumes only variables."""
+        new = dict.fromkeys(literal for literal in literals if literal not in self._switches)
+        if switches := {literal: self.variable() for literal in new}:
+            self.require((-switch, literal) for literal, switch in switches.items())
+            self._switches |= switches
+            for switch in switches.values():  # that of a true literal is in no clause
+                self._term(switch)
+
+    @contextmanager
+    def temporarily(self) -> Iterator[None]:
+        """Let Z3 forget afterwards what it reads in the body, which would slow later questions."""
+        switches = {**self._switches}
+        with self._until_the_time_limit():
+            self._solver.push()
+        try:
+            yield
+        finally:
+            self._solver.pop()
+            self._switches = switches
 
     @contextmanager
     def _until_the_time_limit(self) -> Iterator[None]:
@@ -245,30 +313,22 @@ class IntegerCircuit(SolvedCircuit):
         self._interrupted = True
         self._solver.ctx.interrupt()
 
-    def limit(self, what: str, size: int, literal: Literal) -> None:
-        """Require what keeps the grounding finite, though the model does not require it."""
-        if literal != TRUE_LITERAL:
-            self.limits[what] = size
-            self.require([[literal]])
-
     def solve(self, assumptions: Sequence[Literal], deadline: Deadline) -> bool:
         """Return whether there is a solution in which `assumptions` hold. Raises `OutOfTime`."""
         self.count_work()
         deadline.check()
         if self._interrupted:
             raise OutOfTime
-        if FALSE_LITERAL in assumptions:
+        self._core = {FALSE_LITERAL} if FALSE_LITERAL in assumptions else None
+        if self._core:
             return False
+        self.prepare(assumptions)
         solver = self._solver
-        new = dict.fromkeys(literal for literal in assumptions if literal not in self._assumed)
-        if switches := {literal: self.variable() for literal in new}:  # Z3 assumes variables only
-            self.require((-switch, literal) for literal, switch in switches.items())
-            self._assumed |= {literal: self._formulas[s] for literal, s in switches.items()}
         steps = deadline.work_left / _STEP_WORK
         milliseconds = 1000 * deadline.remaining
         solver.set(rlimit=int(min(steps + 1, _MOST)), timeout=int(min(milliseconds + 1, _MOST)))
-        atoms = _array([self._assumed[literal] for literal in assumptions])
-        answer = z3.Z3_solver_check_assumptions(self._context, solver.solver, *atoms)
+        atoms = _array([self._terms[self._switches[literal]] for literal in assumptions])
+        answer = z3.Z3_solver_check_assumptions(solver.ctx.ref(), solver.solver, *atoms)
         before, self._steps = self._steps, solver.statistics().get_key_value("rlimit count")
         spend(1e-3 + _STEP_WORK * (self._steps - before))
         if answer == z3.Z3_L_UNDEF:
@@ -277,17 +337,21 @@ class IntegerCircuit(SolvedCircuit):
             self.assignment = self._read(solver.model())
         return bool(answer == z3.Z3_L_TRUE)
 
+    def core(self) -> set[Literal]:
+        """See `SolvedCircuit`."""
+        if self._core is not None:
+            return self._core
+        used = {self._names[atom.ast.value] for atom in self._solver.unsat_core()}
+        return {literal for literal, switch in self._switches.items() if switch in used}
+
     def _read(self, solution: Any) -> Assignment:
-        context, model = solution.ctx.ref(), solution.model
+        """Read a model from its text, since a call for each variable takes far longer."""
         true, integers = {TRUE_LITERAL}, dict(self._numbers)
-        for index in range(z3.Z3_model_get_num_consts(context, model)):
-            declared = z3.Z3_model_get_const_decl(context, model, index)
-            name = z3.Z3_get_symbol_string(context, z3.Z3_get_decl_name(context, declared))
-            value = z3.Z3_model_get_const_interp(context, model, declared)
-            if name[0] == "i":
-                integers[int(name[1:])] = int(z3.Z3_get_numeral_string(context, value))
-            elif name[0] == "b" and z3.Z3_get_bool_value(context, value) == z3.Z3_L_TRUE:
-                true.add(int(name[1:]))
+        for name, sign, value in _DEFINITION.findall(solution.sexpr()):
+            if value == "true":
+                true.add(int(name))
+            else:
+                integers[int(name)] = int(sign.strip("( ") + value)
         return Assignment(frozenset(true), integers)
 
     def shrink(self, kept: list[Literal], unknowns: Iterable[Node], deadline: Deadline) -> None:
@@ -327,11 +391,17 @@ class IntegerCircuit(SolvedCircuit):
 class BooleanCircuit(IntegerCircuit):
     """The circuit of a model that needs no integers. CaDiCaL solves it, and much faster than Z3."""
 
-    gate_work = SolvedCircuit.gate_work
-    variable = SolvedCircuit.variable
-    conjunction = SolvedCircuit.conjunction
     require = SolvedCircuit.require
     solve = SolvedCircuit.solve
+    core = SolvedCircuit.core
+
+    def prepare(self, literals: Iterable[Literal]) -> None:
+        """Do nothing, since CaDiCaL assumes any literal."""
+
+    @contextmanager
+    def temporarily(self) -> Iterator[None]:
+        """Keep all clauses. They only define gates."""
+        yield
 
 
 def _array(terms: Sequence[Any]) -> tuple[int, Any]:

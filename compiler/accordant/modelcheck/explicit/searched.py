@@ -23,7 +23,7 @@ from accordant.native.layout import Layout
 from accordant.native.safety_zones import safety_zones
 from accordant.native.zones import Zones
 from accordant.verdict import Trace
-lazy from accordant.modelcheck.bmc.real_times import with_real_times
+lazy from accordant.modelcheck.small_instance.real_times import with_real_times
 
 _TICKS = 2
 """The ticks of an instance with zones whose scope does not say."""

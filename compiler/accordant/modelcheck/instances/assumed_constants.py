@@ -18,7 +18,7 @@ from accordant.model.term import BOOL, Sort, Symbol, symbols_of
 from accordant.modelcheck.bmc.ground import Grounder
 from accordant.modelcheck.bmc.sat import TRUE_LITERAL, Clause, Literal, Solver
 from accordant.modelcheck.instances.scope import Scope, is_sized
-lazy from accordant.modelcheck.bmc.symbolic_constants import initial_states
+lazy from accordant.modelcheck.small_instance.constants import initial_states
 
 Meaning = Mapping[Row, Value] | frozenset[Row]
 """The values of a constant function, or the rows of a constant relation."""

@@ -15,6 +15,7 @@ from accordant.finite.domains.quorums import quorum_number
 from accordant.model.sorts import OpaqueSort, RoleSort
 from accordant.model.system import Linearizability, Model, QuorumLayout
 from accordant.model.thresholds import quantities
+from accordant.modelcheck.instances.lengths import longest
 from accordant.modelcheck.instances.needs import Needs, least_quorum, value_quorums
 from accordant.modelcheck.instances.needs import meets as meets_needs
 from accordant.modelcheck.instances.scope import (
@@ -210,25 +211,42 @@ def growing_scopes(
 # --- counterexamples to induction --------------------------------------------------------------
 
 
-def induction_scopes(model: Model, sums: bool) -> Iterator[Scope]:
+def small_instance(model: Model) -> tuple[Scope, int] | None:
+    """Return the sizes of the instance that is asked first about a step, and its number of rows.
+
+    A step needs an ordered value on either side of one that is stored, so those have one more.
+    """
+    for nodes in range(2, _LARGER[-1]):
+        sizes = Sizes(nodes, 2, 3, set=2).by_name(model)
+        if scope := next(with_parameters(model, (*sizes.items(),)), None):
+            return scope, 2
+    return None
+
+
+def induction_instances(model: Model, sums: bool) -> Iterator[tuple[Scope, int]]:
     """Yield instances of up to three elements of each sort, and then those with abstract quorums.
 
     `sums` can count the elements of a sort and compare two sorts, which needs further instances.
     """
-    for size in (1, 2, 3):
-        yield from uniform_scopes(model, size)
+    yield from ((scope, 2) for scope in uniform_scopes(model, 1))
+    yield from filter(None, [small_instance(model)])
+    yield from ((scope, 3) for scope in uniform_scopes(model, 2))
+    yield from ((scope, 4) for scope in uniform_scopes(model, 3))
     if sums:
         for scope in uniform_scopes(model, 1):
-            for name, _ in scope.sizes:
-                yield from () if is_single(model, name) else resized_scopes(model, scope, name, 2)
-        for size in (4, 5):
-            yield from uniform_scopes(model, size)
+            for name in (name for name, _ in scope.sizes if not is_single(model, name)):
+                yield from (
+                    (one, 3) for one in with_parameters(model, scope.resized(name, 2).sizes)
+                )
+        yield from ((scope, size) for size in (4, 5) for scope in uniform_scopes(model, size))
+    if (length := longest(model)) > 4:
+        yield from ((scope, length) for scope in uniform_scopes(model, 2))
     for size in (1, 2, 3) if model.quorums else ():
-        yield from uniform_scopes(model, size, free_quorums=True)
+        yield from ((scope, size + 1) for scope in uniform_scopes(model, size, free_quorums=True))
 
 
 def uneven_scopes(model: Model, needs: Needs, free_quorums: bool) -> Iterator[Scope]:
-    """Yield instances of up to four elements of each sort that `induction_scopes` may lack.
+    """Yield instances of up to four elements of each sort that `induction_instances` may lack.
 
     First one sort or all have four. Then come the smallest combinations of sizes, which serve
     where assumptions tie sizes together, or the even instances are too large. All meet the `needs`.
@@ -242,11 +260,6 @@ def uneven_scopes(model: Model, needs: Needs, free_quorums: bool) -> Iterator[Sc
     named = (tuple((name, min(4, plan.get(name, 1))) for name in names) for plan in plans)
     for sizes in dict.fromkeys(enlarged(model, one, needs) for one in named):
         yield from with_parameters(model, sizes, free_quorums)
-
-
-def resized_scopes(model: Model, scope: Scope, name: str, size: int) -> Iterator[Scope]:
-    """Yield the instances that differ from `scope` in the size of one sort, and in parameters."""
-    return with_parameters(model, scope.resized(name, size).sizes, scope.free_quorums)
 
 
 # --- liveness ----------------------------------------------------------------------------------

@@ -29,7 +29,7 @@ from accordant.modelcheck.bmc.ground import Grounder
 from accordant.modelcheck.bmc.sat import Literal
 from accordant.modelcheck.bmc.transition import State
 from accordant.modelcheck.instances.scope import Scope, sized_sorts
-lazy from accordant.modelcheck.bmc.symbolic_constants import initial_states
+lazy from accordant.modelcheck.small_instance.constants import initial_states
 
 _VALUES = 3
 """How many values opaque and ordered types have at least; there is one for each node."""

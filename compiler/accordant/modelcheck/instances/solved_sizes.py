@@ -20,9 +20,8 @@ from accordant.finite.structure import Structure, Value
 from accordant.model.sorts import IntegerSort, ListSort, OpaqueSort, OrderedSort, RoleSort
 from accordant.model.system import Action, Crashed, Model, Requested
 from accordant.model.term import INT, Sort, subterms, symbols_of
-from accordant.modelcheck.bmc.symbolic_search import SymbolicSearch
-from accordant.modelcheck.bmc.symbolic_unrolling import SymbolicUnrolling, with_free_parameters
 from accordant.modelcheck.code_parts import asserting
+from accordant.modelcheck.instances.lengths import longest
 from accordant.modelcheck.instances.needs import least_quorum, value_quorums
 from accordant.modelcheck.instances.scope import (
     CRASHES,
@@ -33,6 +32,9 @@ from accordant.modelcheck.instances.scope import (
     voters_of,
     with_parameters,
 )
+from accordant.modelcheck.small_instance.bounded_search import SymbolicSearch
+from accordant.modelcheck.small_instance.instance import Instance
+from accordant.modelcheck.small_instance.unrolling import Layer, moves_of, with_free_parameters
 from accordant.verdict import Step
 
 _SIZES: Final = (1, 2, 3, 4, 6, 8, 12, 16, 32, 64)
@@ -122,16 +124,18 @@ class _Enabling:
         """Return a state with small integers and short lists. Raises `OutOfTime`."""
         for scope in _scopes(self.model, sizes):
             free = with_free_parameters(self.model, scope)
-            unrolling = SymbolicUnrolling(self.model, free, False, self._deadline)
-            layer = unrolling.layer(0)
-            kept = [layer.active]
-            if unrolling.circuit.solve(kept, self._deadline):
-                unknowns = (*layer.unknowns(), *unrolling.first.unknowns)
+            rows = max(longest(self.model), 1 + max(sizes.values(), default=0))
+            instance = Instance(self.model, free, rows, self._deadline)
+            state, circuit = instance.any_state, instance.circuit
+            layer = Layer(state, self.model.actions)
+            if circuit.solve([layer.active], self._deadline):
+                (move,) = moves_of([layer])
+                kept = [layer.fires[move.action.name]]
+                drawn = (move.drawn, instance.constants.drawn, state.drawn)
                 with suppress(OutOfTime):
-                    unrolling.circuit.shrink(kept, unknowns, self._deadline)
-                step = layer.step()
-                assert step is not None
-                return _Solution(scope, unrolling.first.solution(), step)
+                    circuit.prefer(kept, [-f for one in drawn for f in one.flags], self._deadline)
+                    circuit.shrink(kept, [n for one in drawn for n in one.unknowns], self._deadline)
+                return _Solution(scope, instance.solution(state), move.step())
         return None
 
 

@@ -18,27 +18,29 @@ from functools import cached_property
 from msgspec import structs
 
 from accordant.deadline import OutOfTime, budget, limited, time_left
-from accordant.model.claims import assertions_of, has_claims, names_of
+from accordant.model.claims import assertions_of, has_claims, names_of, selects_all
 from accordant.model.system import Model, Property
 from accordant.modelcheck.confirm import confirmed
 from accordant.modelcheck.replay import ReplayError
-from accordant.pipeline.proof.induction import Induction, Obstacle, unproved_in
+from accordant.pipeline.proof.induction import Induction, Obstacle, Until, unproved_in
 from accordant.pipeline.proof.linearizable import with_objects
 from accordant.pipeline.proof.liveness_claims import FIRST_CHECK as FIRST_CHECK
 from accordant.pipeline.proof.liveness_claims import Liveness
 from accordant.pipeline.proof.raising_code import LeftOut
-from accordant.pipeline.proof.time_limit import TimeLimit
+from accordant.pipeline.proof.time_limit import TimeLimit, undecided
 from accordant.prove.claim_checks import ClaimChecks
-from accordant.prove.effort.policy import Until
 from accordant.prove.findings import DerivedLemmas, Findings
 from accordant.prove.hypotheses.used_assumptions import assumptions
 from accordant.prove.observer import NOBODY, Observer
 from accordant.prove.options import VerifyOptions as VerifyOptions
 from accordant.prove.quorums.facts import contradictory
 from accordant.prove.solve import Answer, closure
+from accordant.prove.stopped_checks import stopped
 from accordant.prove.vacuity import remember, remembered, vacuity_of_part, vacuity_of_whole
 from accordant.stopwatch import timed
 from accordant.verdict import (
+    NOT_CHECKED,
+    Cause,
     EventualityResult,
     FactProved,
     FactResult,
@@ -52,7 +54,9 @@ from accordant.verdict import (
     Proved,
     Reachable,
     Report,
+    Result,
     ScenarioResult,
+    report_so_far,
 )
 lazy from accordant.modelcheck.scenarios.check import decide, shown
 
@@ -128,7 +132,6 @@ class _Verification:
         self.induction = induction
         self.model = induction.model
         self.options = induction.options
-        self.policy = induction.policy
         self.known = induction.findings
         self.observer = induction.observer
         self.progress = induction.progress
@@ -179,6 +182,8 @@ class _Verification:
         answers, results, depends, covered = induction.decided(abstract)
         if induction.obstacle is not None:
             return induction.obstacle
+        if induction.has_ended:
+            return self._ended_round(facts)
         properties = self._properties(depends, results, covered)
         with timed("vacuity"):
             findings = self._findings(results, covered)
@@ -196,7 +201,7 @@ class _Verification:
                 eventualities = tuple(liveness.eventualities(results, is_whole=covered is None))
                 scenarios = self.scenarios
         scenarios = tuple(
-            structs.replace(one, verdict=self.policy.stopped(one.verdict, one.scenario.name))
+            structs.replace(one, verdict=stopped(one.verdict, one.scenario.name, self.options))
             for one in scenarios
         )
         findings = _without_seen(findings, (*possibilities, *eventualities))
@@ -219,13 +224,11 @@ class _Verification:
             for obligation in (induction.abstraction or induction).work.untouched
             if covered is None or obligation.name in covered
         )
-        # The lemmas that were postponed are `unknown`, and have nothing to show.
-        tried = (one for one in results if one.obligation.name not in induction.lemmas.postponed)
         return Report(
             model=self.model,
             axioms=(*self.model.axioms, *induction.axioms),
             facts=facts,
-            obligations=(*tried, *untouched),
+            obligations=(*results, *untouched),
             properties=properties,
             findings=findings,
             selected=self.options.only,
@@ -235,6 +238,38 @@ class _Verification:
             scenarios=scenarios,
             given=() if covered is None else self._given(answers, covered),
             abstracted=induction.abstraction is not None,
+        )
+
+    def _ended_round(self, facts: tuple[FactResult, ...]) -> Report:
+        """Return the report of a quick run that a failing step has ended."""
+        model, only, steps = self.model, self.options.only, self.induction.failing_steps
+        failing = {result.obligation.name for result in steps}
+        known: list[Result] = [*facts, *self.known.scenarios]
+        blocked = {name: (cause,) for (_, name, _), cause in self.induction.lemmas.causes.items()}
+        for claim in self._claims():
+            if claim.name in failing or claim.name in blocked:
+                execution = (
+                    self.induction.search.not_reached(claim.name) if self.options.search else None
+                )
+                fails, causes = claim.name in failing, blocked.get(claim.name, ())
+                known.append(
+                    PropertyResult(claim, "unknown", execution, fails=fails, depends_on=causes)
+                )
+        rest = undecided(model, known, () if selects_all(model, only) else only, NOT_CHECKED)
+        known += (
+            PropertyResult(one.property, "unknown", None, cause=Cause.NOT_CHECKED)
+            if isinstance(one, PropertyResult)
+            else one
+            for one in [*rest]
+        )
+        for result in known[len(facts) :]:
+            self.observer.verdict(result)
+        return structs.replace(
+            report_so_far(model, known),
+            axioms=(*model.axioms, *self.induction.axioms),
+            obligations=steps,
+            selected=only,
+            seconds=time.monotonic() - self.induction.start,
         )
 
     def _with_dependencies(self, names: Set[str]) -> Report:
@@ -261,7 +296,7 @@ class _Verification:
         proved = all(isinstance(result.verdict, Proved) for result in results)
         if contradictory(self.model):
             return (_no_numbers(self.model),)
-        is_hurried = self.policy.is_hurried
+        is_hurried = self.options.is_quick
         unwanted = not proved and (covered is not None or not self.options.search or is_hurried)
         if unwanted or not self.options.vacuity:
             return ()
@@ -288,7 +323,7 @@ class _Verification:
         real = self.induction
         of = real.abstraction or real
         cache = self.options.cache
-        is_hurried = self.policy.is_hurried  # only errors are then looked for
+        is_hurried = self.options.is_quick  # only errors are then looked for
         notes = self.options.search and not is_hurried
         shown = self._shown() if covered is None else frozenset[str]()
         self.progress(1, 1, _VACUITY)  # again, after the scenarios
@@ -314,7 +349,7 @@ class _Verification:
                 shown,
                 notes,
                 searched,
-                is_hurried or not (self.policy.has_slow_stages or searched),
+                is_hurried,
             )
         else:
             found = vacuity_of_part(of.work, of.search, covered, self.left, shown)
@@ -357,9 +392,8 @@ class _Verification:
         claims = [p for p in self._claims() if covered is None or p.name in covered]
         reached = {claim.name: closure({claim.name}, depends) for claim in claims}
         # A derived lemma that fails stands for the claims that need it.
-        tried = failing - self.induction.lemmas.postponed
-        hopes = tried & self.induction.lemmas.names
-        suspects = tried.union(name for name, used in depends.items() if hopes & used) - hopes
+        hopes = failing & self.induction.lemmas.names
+        suspects = failing.union(name for name, used in depends.items() if hopes & used) - hopes
         asked = [
             claim.name
             for claim in claims
@@ -389,7 +423,7 @@ class _Verification:
                     property_,
                     "refuted" if isinstance(execution, Reachable) else "unknown",
                     execution,
-                    fails=name in tried,
+                    fails=name in failing,
                 )
             used_first = depends.get(name, frozenset()) - {name}
             result = structs.replace(result, depends_on=tuple(n for n in order if n in used_first))

@@ -54,6 +54,8 @@ def with_excluding_lemma(report: Report, seed: int) -> Report:
 
     def first() -> str:
         sampled = Sampled(model, seed)
+        if not sampled.enables(action):  # they would suggest that the step is never taken
+            return ""
         mined = (one for one in sampled.facts if not _has_ceiling(one))
         candidates = (*(one.formula for one in report.inferred.likely), *mined)
         related = (one for one in candidates if any(s.mutable for s in symbols_of(one) & read))

@@ -10,9 +10,8 @@ from accordant.diagnostics import SpecError
 from accordant.frontend import Compiled, abstracted
 from accordant.pipeline.proof.claims import decide_claims, try_claims
 from accordant.pipeline.proof.declarations import claim_names, extended, terms_of
-from accordant.pipeline.proof.induction import Obstacle
+from accordant.pipeline.proof.induction import Obstacle, Until
 from accordant.pipeline.proof.stages.scheduler import LEAST_SECONDS
-from accordant.prove.effort.policy import Until
 from accordant.prove.findings import DerivedLemmas, Findings
 from accordant.prove.lemmas.declaration import Declaration, claims, text_of
 from accordant.prove.observer import NOBODY, Observer

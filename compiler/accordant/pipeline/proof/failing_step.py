@@ -23,8 +23,8 @@ from accordant.prove.options import VerifyOptions
 from accordant.verdict import Counterexample, Obligation, ObligationResult, Refuted, Report
 lazy from accordant.inference.sampled_facts import Sampled
 
-_ATTEMPTS = 6
-"""The work suffices for at least so many attempts."""
+_WORK, _ATTEMPTS = 6.0, 6
+"""The work for a likelier step, which suffices for at least so many attempts."""
 
 
 def satisfies(model: Model, state: Structure, lemma: Property) -> bool:
@@ -55,7 +55,7 @@ def with_likely_step(report: Report, options: VerifyOptions, progress: Progress)
             likely += (Property("invariant", "a sampled fact", formula) for formula in facts)
         symbols = {*attempt.model.symbols}
         usable = [lemma for lemma in likely if symbols.issuperset(symbols_of(lemma.formula))]
-        search.improve(usable, options.policy.plausible_step_work)
+        search.improve(usable, _WORK)
 
     with suppress(OutOfTime):
         limited(time_left() / 2, improve)

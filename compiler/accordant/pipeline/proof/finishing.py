@@ -8,7 +8,7 @@ from msgspec.structs import replace
 lazy from accordant_common.workers.pool import WorkerPool
 
 from accordant.cache import Cache, default_directory
-from accordant.deadline import OutOfTime, limited, time_left
+from accordant.deadline import OutOfTime, limited
 from accordant.describe.proofs.graph import results_of
 from accordant.frontend import Compiled
 from accordant.heuristics import heuristic
@@ -18,7 +18,6 @@ from accordant.pipeline.calls import processes
 from accordant.pipeline.proof.delays import with_delays
 from accordant.pipeline.proof.stages.of_spec import advice
 from accordant.pipeline.proof.time_limit import out_of_time
-from accordant.prove.effort.policy import FULL, QUICK
 from accordant.prove.observer import Progress
 from accordant.prove.options import VerifyOptions
 from accordant.stopwatch import proof_seconds, timed
@@ -27,6 +26,9 @@ lazy from accordant.pipeline.proof.alternatives import with_others
 lazy from accordant.pipeline.proof.excluding_lemma import with_excluding_lemma
 lazy from accordant.pipeline.proof.failing_step import with_likely_step
 lazy from accordant.prove.profile import profile
+
+_QUICK_SEARCH = 3.0
+"""The work for each search of a quick run, unless the user gives it."""
 
 _PROFILE_SECONDS = 20.0
 """How long proving the slowest obligations again may take, however little time is left."""
@@ -40,9 +42,7 @@ def finished(
     progress: Progress,
 ) -> Report:
     """Return the report with a better failing step, and with notes on what was left out."""
-    policy = options.policy
-    policy.save(searched_in_vain=options.search and time_left() > 0 and not report.executions)
-    if report.status in ("not inductive", "unknown") and policy.plausible_step_work > 0:
+    if report.status in ("not inductive", "unknown") and not options.is_quick:
         with timed("choosing a failing step"), heuristic("the search for a likelier failing step"):
             report = with_likely_step(report, options, progress)
     if report.status == "not inductive":
@@ -54,7 +54,7 @@ def finished(
     if settings.infer and not is_whole and report.status == "not inductive":
         note = "Invariants are not inferred with --only; verify the whole spec to infer them."
         report = replace(report, inferred=replace(report.inferred, notes=(note,)))
-    if not policy.has_slow_stages:
+    if options.is_quick:
         not_tried = _not_tried(report, settings, can_infer=settings.infer and is_whole)
         report = replace(report, not_tried=tuple(not_tried))
     return replace(report, keeps_proofs=options.cache is not None)
@@ -91,7 +91,6 @@ def options_of(
     cached = settings.cache is not False and not settings.profile
     directory = default_directory() if isinstance(settings.cache, bool) else settings.cache
     has_more_states = settings.liveness_states > VerifySettings.liveness_states
-    policy = QUICK if settings.quick else FULL
     return VerifyOptions(
         timeout=settings.timeout,
         jobs=processes(settings.jobs),
@@ -99,11 +98,15 @@ def options_of(
         only=only,
         cache=Cache(directory) if cached else None,
         search=search,
-        search_seconds=settings.search or policy.search_work,
+        search_seconds=settings.search
+        or (_QUICK_SEARCH if settings.quick else VerifyOptions().search_seconds),
         is_search_given=settings.search is not None,
         pool=pool,
         liveness_states=settings.liveness_states,
-        policy=policy,
+        is_quick=settings.quick,
+        counterexample_seconds=_QUICK_SEARCH
+        if settings.quick
+        else VerifyOptions().counterexample_seconds,
         is_rechecked=settings.rechecks,
         left_open=settings.left_open,
         wants_outlines=settings.save_outlines is not None,
@@ -137,7 +140,7 @@ def with_more(
                 left,
                 options.seed,
                 # After a refutation, what is not proved is mostly false, and takes longest.
-                only_proved=not options.policy.has_slow_stages or report.status == "refuted",
+                only_proved=options.is_quick or report.status == "refuted",
             )
             report = replace(report, profile=limited(left, again))
     if settings.counterexamples > 1:

@@ -2,7 +2,7 @@
 
 `induction` is built to prove everything. For an edited spec one failure is enough. Most obligations
 still follow from the few hypotheses that they needed before, so those are tried first. Any other is
-likely to fail, and a search finds a failing step far sooner than the prover gives up.
+likely to fail, and the small instance shows that far sooner than the prover gives up.
 """
 
 from collections.abc import Container, Mapping, Sequence
@@ -26,9 +26,8 @@ from accordant.prove.solvers.prover import Prover
 from accordant.prove.theory import Effort, Theory
 from accordant.verdict import EditResult, Key, Proved
 
-_GLANCE: Final = 0.1
 _LOOK: Final = 1.0
-"""The work of looking for a failing step, before and after the prover's first attempts."""
+"""The work of looking for a failing step in the larger instances."""
 
 _AS_BEFORE: Final = 0.3
 """The work of proving an obligation from the hypotheses that it needed before the edit."""
@@ -70,20 +69,14 @@ class Goals:
 
         All goals get the cheap attempts before any gets a long one, those of `first` leading.
         """
-        doubtful = []
+        doubtful: list[Goal] = []
         for is_first in (True, False):
             goals = [g for g in self._work.goals if (g.obligation.name in first) == is_first]
-            failed, hard = self._briefly(goals)
-            if failed is not None:
-                return EditResult("caught", failed.obligation.name)
-            for goal in hard:
-                if attempts is not Attempts.BRIEF and self._is_proved_as_before(goal):
-                    continue
-                status = self._at_a_glance(goal)
-                if status == "sat":
-                    return EditResult("caught", goal.obligation.name)
-                if status != "unsat":
-                    doubtful.append(goal)
+            hard = self._briefly(goals)
+            searched = (goal.obligation for goal in hard if goal.obligation.name in self._searched)
+            if (failed := next(self._finder.failing(searched), None)) is not None:
+                return EditResult("caught", failed.name)
+            doubtful += (goal for goal in hard if not self._is_proved_soon(goal, attempts))
         for goal in doubtful:
             status = "unknown" if attempts is Attempts.BRIEF else self._at_length(goal, attempts)
             if status != "unsat":
@@ -93,10 +86,11 @@ class Goals:
 
     def are_easy(self) -> bool:
         """Whether the briefest attempts prove all goals."""
-        return all(self._briefly([goal]) == (None, []) for goal in self._work.goals)
+        hard = self._briefly(self._work.goals)
+        return all(self._is_proved_soon(goal, Attempts.BRIEF) for goal in hard)
 
-    def _briefly(self, goals: Sequence[Goal]) -> tuple[Goal | None, list[Goal]]:
-        """Return a goal that fails, if one is seen to, and the goals that are still open."""
+    def _briefly(self, goals: Sequence[Goal]) -> list[Goal]:
+        """Return the goals that have no stored proof, and none from the hypotheses of before."""
         light = self._work.light
         every = self._work.names
         hard = []
@@ -105,13 +99,8 @@ class Goals:
             if light.was_hard(goal, self._cache):  # the cache has the prover's proof
                 stored.append(goal)
                 continue
-            if light.attempt(goal, self._used_before(goal), allowance(inf)) is not None:
-                continue
-            status = light.prove(goal, every, allowance(inf)).status
-            if status == "unknown":
+            if light.attempt(goal, self._used_before(goal), allowance(inf)) is None:
                 hard.append(goal)
-            elif status == "sat" or (status == "probably sat" and self._fails_after_all(goal)):
-                return goal, []
         if stored:
             some = replace(self._work, goals=tuple(stored))
             answers = solve(
@@ -121,30 +110,21 @@ class Goals:
                 stopping=Stopping(timeout=inf),
             )
             hard += (one.goal for one in answers if not isinstance(one.outcome, Proved))
-        return None, hard
+        return hard
 
     def _used_before(self, goal: Goal) -> frozenset[str]:
         obligation = goal.obligation
         return self._work.names & {obligation.name, *self._uses.get(obligation.key, ())}
 
-    def _fails_after_all(self, goal: Goal) -> bool:
-        """Whether a goal that is `probably sat` has a failing step, or no short proof.
-
-        A proof may need a law of sets, lists or counters that the light encoding lacks. Every edit
-        of its handler would otherwise seem to be caught.
-        """
-        return self._has_failing_step(goal, _GLANCE) or self._status(goal, "low") != "unsat"
-
-    def _is_proved_as_before(self, goal: Goal) -> bool:
+    def _is_proved_soon(self, goal: Goal, attempts: Attempts) -> bool:
+        """Whether the light encoding proves a goal, or the prover with the hypotheses of before."""
+        if self._work.light.prove(goal, self._work.names, allowance(inf)) is not None:
+            return True
         unused = frozenset(one.name for one in self._model.properties) - self._used_before(goal)
-        return self._status(goal, "normal", _AS_BEFORE, unused) == "unsat"
-
-    def _at_a_glance(self, goal: Goal) -> str:
-        """Look briefly for a failing step; return "sat" if there is one."""
-        status = self._work.light.decide_large(goal, self._work.names, allowance(inf))
-        if status == "probably sat":
-            return "sat" if self._fails_after_all(goal) else "unsat"
-        return "sat" if status == "unknown" and self._has_failing_step(goal, _GLANCE) else status
+        return (
+            attempts is not Attempts.BRIEF
+            and self._status(goal, "normal", _AS_BEFORE, unused) == "unsat"
+        )
 
     def _at_length(self, goal: Goal, attempts: Attempts) -> str:
         """Look for a proof and for a failing step by turns."""
@@ -169,9 +149,7 @@ class Goals:
 
     def _has_failing_step(self, goal: Goal, work: float) -> bool:
         obligation = goal.obligation
-        return obligation.name in self._searched and self._finder.has_counterexample(
-            obligation, work
-        )
+        return obligation.name in self._searched and self._finder.find(obligation, work) is not None
 
     @cached_property
     def _searched(self) -> frozenset[str]:
@@ -184,6 +162,4 @@ class Goals:
 
     @cached_property
     def _finder(self) -> CounterexampleFinder:
-        return CounterexampleFinder(
-            Context(self._model, self._model.properties, self._facts)
-        ).shallow()
+        return CounterexampleFinder(Context(self._model, self._model.properties, self._facts))

@@ -1,8 +1,8 @@
 """The verdict on each obligation of one model: a proof, a counterexample to induction, or neither.
 
-The work goes breadth first. `solve` gives every obligation its first attempts. What they leave open
-is mostly false, and a small state shows that sooner than the solver gives up. So each open claim
-then gets a short search for a failing step. Only obligations without one get more of the solver.
+The prover is slow to give up on a false obligation, so the small instance is asked first, about all
+that have no stored proof. `solve` gives the others their first attempts. What these leave open is
+asked in larger instances, and only then gets the long attempts.
 
 Facts about quorums that are not proved are not used. An unsat core need not be minimal, so a proof
 that depends on an unproved claim is tried again without it.
@@ -12,20 +12,20 @@ obligations that it leaves open are decided on the spec's own model.
 """
 
 import time
-from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence, Set
 from dataclasses import replace
+from enum import Enum, auto
 from functools import cached_property, partial
+from itertools import groupby
 from typing import Final, NamedTuple
 
 from msgspec import structs
 
-from accordant.deadline import Deadline, meter
+from accordant.deadline import Deadline, allowance
 from accordant.finite.domains.integers import has_integers
 from accordant.model.claims import selects_all
-from accordant.model.system import Model, Property
+from accordant.model.system import Model
 from accordant.model.term import size_of
-from accordant.prove.effort.policy import FULL, Until
 from accordant.prove.findings import DerivedLemmas, Findings
 from accordant.prove.goals import Goal
 from accordant.prove.hypotheses.advice import advised, lacks_hints
@@ -35,11 +35,9 @@ from accordant.prove.obligations import Obligations, uses_sums
 from accordant.prove.observer import NOBODY, Observer, StillOpen
 from accordant.prove.options import VerifyOptions
 from accordant.prove.quorums.facts import prove_facts, usable
-from accordant.prove.request import Stopping, Strategy
+from accordant.prove.request import Failing, Stopping, Strategy
 from accordant.prove.solve import (
     NOT_ASKED,
-    POSTPONED,
-    SUSPECTED,
     Answer,
     Failed,
     closure,
@@ -60,10 +58,9 @@ from accordant.verdict import (
     Refuted,
     Unknown,
     Verdict,
-    has_cause,
 )
 lazy from accordant.modelcheck.bug_search import Search, SearchOptions
-lazy from accordant.prove.counterexample import Context, CounterexampleFinder
+lazy from accordant.prove.counterexample import GLANCE, Context, CounterexampleFinder
 
 _Found = dict[int, Verdict]
 
@@ -73,26 +70,17 @@ UNSETTLED: Final = Unknown(
     "a derived lemma may prove it, but their selection did not end", cause=Cause.STOPPED_EARLY
 )
 
-_POSTPONED_LEMMA: Final = Unknown(
-    "it was not tried, since all claims that need it are blocked", cause=Cause.NOT_TRIED
-)
+_BROKEN: Final = Failed("a step breaks it")
 
-FIRST_LOOK: Final = 2.0
+_BEFORE_PROVER: Final = 1.0
+"""The work for the small instance before E-matching, which is quicker where obligations hold."""
+
+_FIRST_LOOK: Final = 2.0
 """The work for a counterexample to what the first attempts leave open, before the solver gets more.
 Where one is not found the others wait until after that, since there may be proofs."""
 
-_LONGER: Final = 6
-"""The smallest of many hard obligations gets so many times the work for a counterexample."""
-
-_AFTER_FAILURE: Final = 30.0
-"""Once an obligation has a counterexample, the proof has failed. The others share so much work."""
-
-
-_FEW_CLAIMS: Final = 3
-"""Up to so many open claims are tried as corollaries even if the patience is used up."""
-
-_MISSES: Final = 4.0
-"""The work for first looks that find no failing step."""
+_REPROOFS: Final = 60.0
+"""The work for proofs that do without what has failed."""
 
 _ABSTRACT_SHARE: Final = 0.5
 """Of the time that is left, so much may go into the proof with opaque payloads."""
@@ -114,10 +102,21 @@ class Decided(NamedTuple):
     covered: set[str] | None
 
 
-class Obstacle(NamedTuple):
-    """What has ended an attempt at a whole proof. It may have a counterexample to induction."""
+class Until(Enum):
+    """The first sign at which an attempt at a whole proof ends, the latest first."""
 
-    step: ObligationResult | None = None
+    STEP = auto()
+    """An obligation has a counterexample."""
+    FAILURE = auto()
+    """An obligation has a counterexample, or is undecided after all attempts."""
+    HARD = auto()
+    """One would need the solver's highest effort."""
+
+
+class Obstacle(NamedTuple):
+    """What has ended an attempt at a whole proof. That may be a `failing` obligation."""
+
+    failing: Key | None = None
 
 
 class Induction:
@@ -125,8 +124,6 @@ class Induction:
 
     With `until`, the work ends at the first `obstacle` of that kind, and decides nothing.
     """
-
-    after_failure = _AFTER_FAILURE
 
     def __init__(
         self,
@@ -142,7 +139,6 @@ class Induction:
         """`answered` follows the verdicts on obligations, in case a phase overruns the limit."""
         self.model = model
         self.options = options
-        self.policy = options.policy
         self.observer = observer
         self.progress = progress = observer.progress
         self.findings = findings or Findings()
@@ -150,25 +146,38 @@ class Induction:
         self.answered = {} if answered is None else answered
         self.obstacle: Obstacle | None = None
         self._until = until
-        self._ends_if_hard = until in (Until.HARD, Until.OPEN)
+        self._ends_if_hard = until is Until.HARD
         self.start = time.monotonic()
         progress(0, 1, "proving facts about quorums")
         self.facts = prove_facts(model, options.cache)
         self.axioms = usable(model, self.facts)
-        progress(0, 1, "generating proof obligations")
-        self.work = work_of(model, self.axioms, counted=True)
-        self.policy.share_failures(self.work.light)
         self.abstraction: Induction | None = None
-        self._corollaries = Corollaries(self.work, self.solve)
-        self._limit = Deadline(options.timeout)
-        """The limit for obligations that the first attempts leave open."""
-        self._patience = self.policy.patience
-        self._first_look = min(FIRST_LOOK, options.counterexample_seconds)
-        self._looked_at: set[Key] = set()  # for which a first look has found no counterexample
-        self._searched: set[Key] = set()
+        self._first_look = min(_FIRST_LOOK, options.counterexample_seconds)
+        self._steps: dict[Key, ObligationResult] = {}
+        self._unasked: set[Key] = set()  # in the small instance
+        self._looked_at: set[Key] = set()  # for which no counterexample was found
         self._open_parts: dict[Key, OpenPart] = {}
         self._proofs: dict[Key, Answer] = {}  # of an abstraction that does not prove everything
-        self._finders: dict[tuple[Property, ...], CounterexampleFinder] = {}
+
+    @cached_property
+    def work(self) -> Obligations:
+        """The obligations for the prover."""
+        self.progress(0, 1, "generating proof obligations")
+        return work_of(self.model, self.axioms, counted=True)
+
+    @cached_property
+    def _corollaries(self) -> Corollaries:
+        return Corollaries(self.work, self.solve)
+
+    @property
+    def failing_steps(self) -> tuple[ObligationResult, ...]:
+        """The counterexamples to induction so far."""
+        return (*self._steps.values(),)
+
+    @property
+    def has_ended(self) -> bool:
+        """Whether there is an `obstacle`, or a quick run has its failing step."""
+        return self.obstacle is not None or (self.options.ends_at_step and bool(self._steps))
 
     @property
     def left(self) -> float:
@@ -180,10 +189,10 @@ class Induction:
         """The names of the invariants that the encoding adds."""
         return {*self.work.names} - {p.name for p in self.model.properties}
 
-    @property
+    @cached_property
     def finder(self) -> CounterexampleFinder:
         """What looks for small counterexamples to obligations."""
-        return self._finder_with(())
+        return CounterexampleFinder(Context(self.model, self.model.properties, self.axioms))
 
     @cached_property
     def search(self) -> Search:
@@ -192,17 +201,24 @@ class Induction:
 
     def decided(self, abstract: Model | None = None) -> Decided:
         """Decide the selected obligations, first in the `abstract` model if there is one."""
-        if abstract is None:
-            answers, results = self._answers()
-        else:
-            answers, results = self._answers_with(abstract)
-        if self._until is not None and unproved_in(results):
+        other = None if abstract is None else _Abstraction(abstract, self)
+        self._ask_instance(other or self)
+        if self.has_ended:
+            return Decided([], [], {}, None)
+        answers, results = self._answers() if other is None else self._answers_with(other)
+        if self._until in (Until.FAILURE, Until.HARD) and unproved_in(results):
             self.obstacle = self.obstacle or Obstacle()
         depends = dependencies(answers)
         covered = self._covered(depends)
         decided = Decided([], [], depends, covered)
-        if self.obstacle is not None:
+        if self.has_ended:
             return decided
+        given = {answer.obligation.key for answer in answers}
+        for goal in (
+            self.abstraction or self
+        ).work.goals:  # a missing verdict would pass as a proof
+            is_due = covered is None or self._is_selected(goal.obligation, covered)
+            assert goal.obligation.key in given or not is_due
         self.answered.clear()
         for answer, plain in zip(answers, results, strict=True):
             if covered is None or self._is_selected(answer.obligation, covered):
@@ -218,18 +234,20 @@ class Induction:
         effort: Effort = "normal",
         *,
         noted: bool = False,
-        suspects: bool = False,
         seconds: float = float("inf"),
         parts: bool = False,
+        failing: Failing = lambda obligations: (),
     ) -> list[Answer]:
         """Prove some goals. Those that are `noted` are obligations of the model's own claims.
 
-        With `suspects`, the answers must go through `_results`; see `solve.SUSPECTED`.
         Goals that are `parts` of one obligation are tried until one fails.
         """
         done = 0
-        is_whole = effort == "normal" and not parts
-        limit = (Deadline(self.left) if is_whole else self._limit).within(seconds)
+        limit = Deadline(self.left).within(seconds)
+        is_long = effort not in ("minimal", "normal")
+        ends_at_open = (
+            self._ends_if_stuck if is_long else self.options.ends_at_step and effort == "normal"
+        )
 
         def count(answer: Answer) -> None:
             nonlocal done
@@ -241,29 +259,22 @@ class Induction:
 
         self.progress(0, len(work.goals), _PROVING)
         with timed("obligations"):
-            answers = solve(
+            return solve(
                 work,
                 resources=self.options.resources,
-                strategy=Strategy(
-                    effort=effort,
-                    first=self.findings.suspects,
-                    suspects=suspects,
-                    policy=self.policy if noted else FULL,
-                ),
+                strategy=Strategy(effort=effort, first=self.findings.suspects, failing=failing),
                 stopping=Stopping(
                     timeout=max(0.1, limit.seconds_left),
-                    most=max(0.1, limit.work_left),
-                    patience=self._patience,
-                    first_failure=parts,
-                    is_ended=lambda: self.obstacle is not None,
-                    may_hold=self._may_hold,
+                    first_failure=parts or (noted and ends_at_open),
+                    is_ended=lambda: self.has_ended,
                 ),
                 on_result=count,
             )
-        self._patience -= sum(one.work for one in answers if not isinstance(one.outcome, Proved))
-        if noted and any(one.outcome is POSTPONED for one in answers):
-            self._patience = 0.0
-        return answers
+
+    @property
+    def _ends_if_stuck(self) -> bool:
+        """Whether the long attempts end at the first obligation that they do not prove."""
+        return self.options.ends_at_step or self._until is not None or bool(self._steps)
 
     def _limited(self, outer: Deadline, work: float, share: float) -> Deadline:
         """Return a limit for the prover. The work of other processes can only be timed."""
@@ -275,12 +286,11 @@ class Induction:
 
     # --- what is selected ---------------------------------------------------------------------
 
-    def _answers_with(self, abstract: Model) -> tuple[list[Answer], list[ObligationResult]]:
+    def _answers_with(self, other: _Abstraction) -> tuple[list[Answer], list[ObligationResult]]:
         """Return the answers for the abstraction if they are all proofs, and else the model's."""
-        other = _Abstraction(abstract, self)
         answers, results = other._answers()
         self.obstacle = self.obstacle or other.obstacle
-        if self.obstacle is not None:
+        if self.has_ended:
             return [], []
         if unproved_in(results):
             self._proofs = other.reusable(answers)
@@ -305,19 +315,19 @@ class Induction:
                 return answers, results
             for goal in goals:
                 self._note(goal, Unknown("out of time", cause=Cause.TIME), 0.0)
-            postponed = self.lemmas.postponed
-            found = self._first_attempts([g for g in goals if g.obligation.name not in postponed])
-            results += self._results(found)
-            if self.obstacle is not None:
+            found = self._first_attempts(goals)
+            decided = [*zip(self._results(found), found, strict=False)]
+            if self.has_ended:
                 return [], []
-            answers += found
-            if self._until is not None and unproved_in(results):
+            # A quick run has stopped at a hard goal. If that is proved, the others get their turn.
+            tried = [pair for pair in decided if pair[1].outcome is not NOT_ASKED]
+            decided = decided if unproved_in(result for result, _ in tried) else tried
+            results += (result for result, _ in decided)
+            answers += (answer for _, answer in decided)
+            if self._until in (Until.FAILURE, Until.HARD) and unproved_in(results):
                 return answers, results
             self._show_without_lemmas(answers, results)
             self._without_unproved(answers, results)
-            for goal in (goal for goal in goals if goal.obligation.name in postponed):
-                answers.append(Answer(goal, _POSTPONED_LEMMA, (), 0.0))
-                results.append(ObligationResult(goal.obligation, _POSTPONED_LEMMA, 0.0))
 
     def _first_attempts(self, goals: Sequence[Goal]) -> list[Answer]:
         """Return the first answers. Histories call for corollaries, and for hints."""
@@ -330,19 +340,24 @@ class Induction:
             for goal in goals
             if (proof := self._proofs.get(goal.obligation.key)) is not None
         }
+        for goal in goals:
+            if goal.obligation.key in self._steps:
+                solved[goal] = Answer(goal, _BROKEN, (), 0.0)
         solved |= self._corollaries.beforehand([g for g in goals if g not in solved], advise)
         work = replace(self.work, goals=tuple(goal for goal in goals if goal not in solved))
         if advise is not None:
             solved |= {one.goal: one for one in self.solve(work, "minimal", noted=True)}
-            if self.obstacle is not None:
+            if self.has_ended:
                 return []
             hard = tuple(g for g in work.goals if not isinstance(solved[g].outcome, Proved))
             work = advise(replace(work, goals=hard))
             self.work = replace(self.work, model=work.model)  # greater efforts follow them too
-        solved |= {one.goal: one for one in self.solve(work, noted=True, suspects=True)}
-        if self.obstacle is not None:
+        solved |= {one.goal: one for one in self.solve(work, noted=True, failing=self._failing)}
+        if self.has_ended:
             return []
-        open_ = {g.obligation.key: g for g in goals if not isinstance(solved[g].outcome, Proved)}
+        open_ = {
+            g.obligation.key: g for g in work.goals if not isinstance(solved[g].outcome, Proved)
+        }
         if open_ and uses_sums(self.model) and not uses_sums(self.work.model):
             # Sizes were read as quorums, which loses their arithmetic.
             work = work_of(self.model, self.axioms)
@@ -370,51 +385,49 @@ class Induction:
         There is a look for a counterexample before each greater effort. In a large spec the first
         look is too short; the smallest goal then goes through both before the others do.
         """
-        found: dict[int, Verdict] = {}
         work = self.options.counterexample_seconds
-        self._derive(answers, found, "normal")
-        self._first_steps(answers, found)
-        if self.obstacle is not None:
-            return []
-        self._limit = self._limit.after_work(self.policy.after_first_steps)
-        if not self.policy.is_hurried:
-            self._refute(answers, found, self._first_look, None)
-        else:
-            self._refute(answers, found, 0.0, None)
-            work = 0.0
-        suspected = [i for i, answer in enumerate(answers) if answer.outcome is SUSPECTED]
-        self._try(answers, found, "normal", suspected)
-        self._derive(answers, found, "high")
-        if self.obstacle is not None:
-            return []
-        hard = sorted({*range(len(answers))} - {*found}, key=lambda i: (_size(answers[i]), i))
-        for group, longer in [(hard[:1], _LONGER), (hard[1:], 1)] if hard[3:] else [(hard, 1)]:
-            self._try(answers, found, "high only", group)
-            self._derive(answers, found, "high")
-            self._split(answers, found, group)
-            is_hard = any(not isinstance(answers[i].outcome, Proved) for i in group)
-            if is_hard and self._ends_if_hard:
+        for i in self._open(answers):
+            if answers[i].obligation.key in self._looked_at or not self._refutes(
+                answers[i], self._first_look
+            ):
+                break
+        self._derive(answers, "normal")
+        self._derive(answers, "high")
+        hard = sorted(self._open(answers), key=lambda i: (_size(answers[i]), i))
+        for group in (hard[:1], hard[1:]) if hard[3:] else (hard,):
+            self._try(answers, "high only", group)
+            self._derive(answers, "high")
+            self._split(answers, group)
+            stuck = [i for i in self._open(answers) if i in group]
+            if stuck and self._ends_if_hard:
                 self.obstacle = self.obstacle or Obstacle()
-            self._refute(answers, found, work * longer, group)
-            if self.obstacle is not None:
-                return []
-        self._try(answers, found, "highest only", hard)
-        for i, answer in enumerate(answers):
-            if i not in found:
-                found[i] = self._larger_counterexample(answer, work) or self._verdict(answer)
-        return [self._result(answer, found[i]) for i, answer in enumerate(answers)]
+            is_refuted = [
+                self._refutes(answers[i], work)
+                for i in (stuck[:1] if self._ends_if_stuck else stuck)
+            ]
+            if self._ends_if_stuck and not all(is_refuted):
+                break
+        if not self.options.is_quick:
+            self._try(answers, "highest only", hard)
+            for i in self._open(answers):
+                self._refutes(answers[i], work, is_uneven=True)
+        return [] if self.has_ended else [self._result(one, self._verdict(one)) for one in answers]
+
+    def _open(self, answers: Sequence[Answer]) -> list[int]:
+        """Return the positions of the answers that were tried, without a proof or a step."""
+        unproved = (i for i, one in enumerate(answers) if not isinstance(one.outcome, Proved))
+        tried = (i for i in unproved if answers[i].outcome is not NOT_ASKED)
+        return [i for i in tried if answers[i].obligation.key not in self._steps]
 
     def _result(self, answer: Answer, verdict: Verdict) -> ObligationResult:
         part = self._open_parts.get(answer.obligation.key) if isinstance(verdict, Unknown) else None
         return ObligationResult(answer.obligation, verdict, answer.seconds, part=part)
 
-    def _split(self, answers: list[Answer], found: _Found, among: list[int]) -> None:
+    def _split(self, answers: list[Answer], among: list[int]) -> None:
         """Prove in parts what the solver has given up on; update `answers` in place."""
         split = Splitter(self.model, self.axioms, self.work, partial(self.solve, parts=True))
-        for i in (i for i in among if i not in found and is_given_up(answers[i])):
-            is_spent = self._limit.remaining <= 0 or self._patience <= 0
-            is_over = self.obstacle is not None or (self._open_parts and self._ends_if_hard)
-            if is_spent or is_over:
+        for i in (i for i in self._open(answers) if i in among and is_given_up(answers[i])):
+            if self.has_ended or self.left <= 0 or (self._open_parts and self._ends_if_stuck):
                 return
             match split(answers[i]):
                 case Answer() as proof:
@@ -426,192 +439,124 @@ class Induction:
     def _note_part(self, obligation: Obligation, part: OpenPart) -> None:
         """Say at once what would help, since the attempts that follow can take minutes."""
         is_stated = obligation.name not in self.lemmas.names
-        if self._until is None and is_stated and not self._open_parts:
+        if self._until in (None, Until.STEP) and is_stated and not self._open_parts:
             self.observer.announce(StillOpen(self.model, obligation, part))
         self._open_parts[obligation.key] = part
 
-    def _derive(self, answers: list[Answer], found: Mapping[int, Verdict], effort: Effort) -> None:
+    def _derive(self, answers: list[Answer], effort: Effort) -> None:
         """Prove corollaries in one state. Only with integers is that likely to be easier."""
-        # Without patience the attempts are short, and only the first ones are made.
-        open_ = {one.obligation.name for one in answers if not isinstance(one.outcome, Proved)}
-        is_cheap = (
-            effort == "normal" and len(open_) <= _FEW_CLAIMS and self._until is not Until.OPEN
-        )
-        is_wanted = (self._patience > 0 or is_cheap) and self.obstacle is None
-        if len(open_) > 1 and self.policy.is_stuck:
-            effort = "low"
-        if has_integers(self.model) and is_wanted:
-            refuted = {answers[i].obligation.name for i in found if isinstance(found[i], Refuted)}
-            refuted.update(one.obligation.name for one in answers if one.outcome is SUSPECTED)
-            self._corollaries.derive(answers, refuted, effort)
+        if has_integers(self.model) and not self.has_ended:
+            tried = {answers[i].obligation.name for i in self._open(answers)}
+            others = self.work.names - tried | {name for _, name, _ in self._steps}
+            self._corollaries.derive(answers, others, effort)
 
-    def _try(self, answers: list[Answer], found: _Found, effort: Effort, among: list[int]) -> None:
-        """Have the solver continue with what is not settled; update `answers` in place."""
-        hard = sorted(
-            i for i in among if not (i in found or isinstance(answers[i].outcome, Proved))
-        )
-        if self.obstacle is not None or not self.policy.allows(effort):
-            return
-        if self.policy.is_hurried:  # a claim with a failing step cannot be proved
-            refuted = {answers[i].obligation.name for i in found if isinstance(found[i], Refuted)}
-            hard = [i for i in hard if answers[i].obligation.name not in refuted]
-        if hard and self._limit.remaining > 0 and self._patience > 0:
+    def _try(self, answers: list[Answer], effort: Effort, among: list[int]) -> None:
+        """Have the solver continue with claims that have no failing step; update `answers`."""
+        failing = {name for _, name, _ in self._steps}
+        open_ = (i for i in self._open(answers) if i in among)
+        hard = [i for i in open_ if answers[i].obligation.name not in failing]
+        if hard and self.left > 0 and not self.has_ended:
             goals = tuple(answers[i].goal for i in hard)
             again = self.solve(replace(self.work, goals=goals), effort, noted=True)
             for i, answer in zip(hard, again, strict=True):
-                is_cut = has_cause(answer.outcome, Cause.TIME) and self._limit.seconds_left > 0
-                if not is_cut:  # it was the work that ran out
+                if answer.outcome is not NOT_ASKED:
                     answers[i] = answer
 
     def _verdict(self, answer: Answer) -> Verdict:
-        """Return the verdict on an obligation that no small counterexample refutes."""
+        if (step := self._steps.get(answer.obligation.key)) is not None:
+            return step.verdict
         if not isinstance(answer.outcome, Failed):
             return answer.outcome
-        if self._pending(answer.obligation):
+        if not self.lemmas.is_settled:
             return UNSETTLED
-        if answer.obligation.key not in self._searched:
-            return Unknown(
-                f"{answer.outcome.reason}; no counterexample was looked for", cause=Cause.MAY_FAIL
-            )
-        return Unknown(
-            f"{answer.outcome.reason}, but no counterexample small enough to show",
-            cause=Cause.MAY_FAIL,
+        was_asked = answer.obligation.key in self._looked_at or self.lemmas.steps is not None
+        end = (
+            ", but no counterexample small enough to show"
+            if was_asked
+            else "; no counterexample was looked for"
         )
+        return Unknown(answer.outcome.reason + end, cause=Cause.MAY_FAIL)
 
     # --- counterexamples to induction ---------------------------------------------------------
 
-    def _look_early(self, answer: Answer) -> None:
-        """Take the first look for a counterexample at once, if the caller waits for a failure."""
-        is_open = not isinstance(answer.outcome, Proved) and self._of_the_spec(answer.obligation)
-        is_due = self._until is not None and is_open and not self._looked_at
-        is_worthwhile = isinstance(answer.outcome, Failed) or self._until is not Until.OPEN
-        work = self._first_look if is_worthwhile else 0.0
-        if is_due and self._counterexample(answer, work) is None:
-            self._looked_at.add(answer.obligation.key)
-            if self._until is Until.OPEN:  # no greater effort will follow that could prove it
-                self.obstacle = self.obstacle or Obstacle()
-
-    def _may_hold(self, key: Key) -> bool:
-        """Whether the caller waits for a failure, and a glance finds none at an obligation."""
-        goal = next((one for one in self.work.goals if one.obligation.key == key), None)
-        if self._until is None or goal is None or not self._of_the_spec(goal.obligation):
-            return False
-        return self._counterexample(Answer(goal, POSTPONED, (), 0.0), self.policy.glance) is None
-
-    def _first_steps(self, answers: list[Answer], found: _Found) -> None:
-        """Give each open claim one failing step, as long as these are easy to find."""
+    def _ask_instance(self, prover: Induction) -> None:
+        """Find the steps that fail in the small instance, for goals without a stored proof."""
+        if self.lemmas.steps is not None:
+            self._take_steps(self.lemmas.steps)
+            return
+        if self.options.counterexample_seconds <= 0:
+            return
+        work, cache, names = prover.work, self.options.cache, self._covered({})
+        actions = {action.name: action for action in self.model.actions}
+        first = {action for _, _, action in self.findings.suspects}
         open_ = [
-            i
-            for i, answer in enumerate(answers)
-            if not isinstance(answer.outcome, Proved) and self._of_the_spec(answer.obligation)
+            structs.replace(one, action=one.action and actions[one.action.name])
+            for goal in work.goals
+            if names is None or self._is_selected(goal.obligation, names)
+            if not (cache and work.light.is_stored(goal, work.names, cache))
+            for one in (goal.obligation,)
         ]
-        shown: set[str] = set()
-        missed = 0.0
-        glanced = 0.0
-        for i in _claim_by_claim(answers, open_, self.findings.suspects):
-            answer = answers[i]
-            if answer.obligation.name in shown:
-                continue
-            is_failed = isinstance(answer.outcome, Failed)
-            work = self._first_look if is_failed else min(self._first_look, self.policy.glance)
-            if answer.obligation.key not in self._looked_at:
-                begun = meter().done
-                if self._settle(answer, found, i, work):
-                    shown.add(answer.obligation.name)
-                    continue
-                self._looked_at.add(answer.obligation.key)
-                if is_failed:
-                    missed += work
+        open_.sort(key=lambda one: one.key[2] not in first)
+        self.progress(0, 1, "looking for a step that breaks a claim")
+        end = allowance(_BEFORE_PROVER)
+        for _, group in groupby(open_, lambda one: one.key[2]):
+            if end.remaining <= 0:
+                self._unasked.update(one.key for one in group)
+            for obligation in self.finder.failing(group, GLANCE):
+                if self._until is not None:
+                    self.obstacle = Obstacle(obligation.key)
                 else:
-                    glanced += meter().done - begun
-            if missed >= _MISSES or (not is_failed and glanced >= self.policy.glances):
-                return
+                    self._look(obligation, self.options.counterexample_seconds)
+                if self.has_ended:
+                    return
 
-    def _settle(self, answer: Answer, found: _Found, position: int, work: float) -> bool:
-        """Look for a counterexample to an obligation, note it, and return whether there is one."""
-        if (refuted := self._counterexample(answer, work)) is None:
+    def _take_steps(self, steps: Mapping[Key, Counterexample]) -> None:
+        """Take the steps that a selection has found, if they fail in this model too."""
+        actions = {action.name: action for action in self.model.actions}
+        for (kind, name, action), found in steps.items():
+            obligation = Obligation(kind, name, None if action is None else actions[action])
+            is_wanted = self._of_the_spec(obligation) and self._may_be_selected(obligation)
+            if is_wanted and self.finder.confirms(obligation, found):
+                self._add_step(obligation, found)
+
+    def _may_be_selected(self, obligation: Obligation) -> bool:
+        """Whether it is no other action's, where only some actions are to be checked."""
+        actions = {action.name for action in self.model.actions}
+        is_by_action = bool(self.options.only) and actions.issuperset(self.options.only)
+        return not is_by_action or obligation.key[2] in self.options.only
+
+    def _failing(self, obligations: Iterable[Obligation]) -> Iterable[Obligation]:
+        """Ask the small instance about what the light encoding leaves open, if not done yet."""
+        return self.finder.failing((one for one in obligations if one.key in self._unasked), GLANCE)
+
+    def _look_early(self, answer: Answer) -> None:
+        """Ask larger instances at once about the first open obligation, if a step ends the work."""
+        is_due = (self._until is not None or self.options.ends_at_step) and not self._looked_at
+        if is_due and not isinstance(answer.outcome, Proved):
+            self._refutes(answer, self._first_look)
+
+    def _refutes(self, answer: Answer, work: float, *, is_uneven: bool = False) -> bool:
+        """Look for a counterexample to an obligation, and return whether there is one."""
+        obligation = answer.obligation
+        if self.has_ended or self.lemmas.steps is not None or not self._of_the_spec(obligation):
             return False
-        self._show_step(ObligationResult(answer.obligation, refuted, answer.seconds))
-        found[position] = refuted
-        self._limit = self._limited(self._limit, self.after_failure, 0.5)
-        self._note(answer.goal, refuted, answer.seconds)
-        return True
+        return work > 0 and self.left > 0 and self._look(obligation, work, is_uneven=is_uneven)
 
-    def _refute(
-        self, answers: list[Answer], found: _Found, work: float, among: list[int] | None
-    ) -> None:
-        """Settle what is proved, and what has a small counterexample.
-
-        `work`: for each `among` them; else for all, up to the first that has none by then.
-        """
-        for i, answer in enumerate(answers):
-            if isinstance(answer.outcome, Proved):
-                found[i] = answer.outcome
-        wanted = range(len(answers)) if among is None else sorted(among)
-        open_ = [i for i in wanted if i not in found and self._of_the_spec(answers[i].obligation)]
-        for i in _claim_by_claim(answers, open_, self.findings.suspects):
-            is_new = among is not None or answers[i].obligation.key not in self._looked_at
-            if not (is_new and self._settle(answers[i], found, i, work)) and among is None:
-                return
-
-    def _show_step(self, result: ObligationResult) -> None:
-        """Report a counterexample to induction, ahead of the searches for executions."""
-        if self._until is None:  # otherwise the caller gets it, and knows whether to show it
-            self.observer.step(self.model, result)
-
-    def _counterexample(self, answer: Answer, work: float) -> Refuted | None:
-        obligation = answer.obligation
-        known = self.lemmas.steps.get(obligation.key)
-        if known is not None and self.finder.confirms(obligation, known):
-            return Refuted(known)
-        if work <= 0 or self._limit.remaining <= 0 or self.obstacle is not None:
-            return None
-        self._searched.add(obligation.key)
+    def _look(self, obligation: Obligation, work: float, *, is_uneven: bool = False) -> bool:
         self.progress(0, 1, f"looking for a step that breaks {obligation.name}")
-        choices = [pending] if (pending := self._pending(obligation)) else [self.lemmas.likely, ()]
-        found: Counterexample | None = None
-        is_likely = isinstance(answer.outcome, Failed)
-        begun = meter().done
-        with timed("failing steps"):
-            for lemmas in dict.fromkeys(choices):
-                finder = self._finder_with(lemmas)
-                most = min(work, self._limit.work_left)
-                found = self.policy.step(finder, obligation, most, is_likely=is_likely)
-                is_spent = meter().done - begun >= work and not self.policy.repeats_looks
-                if found is not None or is_spent:
-                    break
+        found = (self.finder.find_uneven if is_uneven else self.finder.find)(obligation, work)
         if found is None:
-            return None
-        if self._until is not None:
-            self.obstacle = Obstacle(ObligationResult(obligation, Refuted(found), 0.0))
-        return Refuted(found)
+            self._looked_at.add(obligation.key)
+        elif self._until is not None:
+            self.obstacle = Obstacle(obligation.key)
+        else:  # it is reported ahead of the searches for executions
+            self.observer.step(self.model, self._add_step(obligation, found))
+        return found is not None
 
-    def _larger_counterexample(self, answer: Answer, most: float) -> Refuted | None:
-        """Try further sizes for an obligation that no small structure refutes."""
-        work = min(most, self._limit.work_left)
-        obligation = answer.obligation
-        if isinstance(answer.outcome, Proved) or work <= 0 or not self._of_the_spec(obligation):
-            return None
-        self.progress(0, 1, f"looking for a step that breaks {obligation.name}")
-        with timed("failing steps"):
-            found = self._finder_with(self._pending(obligation)).find_uneven(obligation, work)
-        return None if found is None else Refuted(found)
-
-    def _pending(self, obligation: Obligation) -> tuple[Property, ...]:
-        """Return the unsettled lemmas that the state before a failing step has to satisfy."""
-        unsettled = self.lemmas.unsettled
-        if unsettled is None or obligation.action is None or obligation.key in unsettled.failed:
-            return ()
-        return unsettled.lemmas
-
-    def _finder_with(self, lemmas: tuple[Property, ...]) -> CounterexampleFinder:
-        """Return what looks for counterexamples that satisfy some more invariants."""
-        if lemmas not in self._finders:
-            given = (*self.model.properties, *lemmas)
-            model = structs.replace(self.model, properties=given) if lemmas else self.model
-            context = Context(model, given, self.axioms)
-            self._finders[lemmas] = CounterexampleFinder(context, is_hurried=self.policy.is_hurried)
-        return self._finders[lemmas]
+    def _add_step(self, obligation: Obligation, found: Counterexample) -> ObligationResult:
+        result = ObligationResult(obligation, Refuted(found), 0.0)
+        self._steps[obligation.key] = self.answered[obligation.key] = result
+        return result
 
     def _of_the_spec(self, obligation: Obligation) -> bool:
         """Whether the obligation is about something in the spec.
@@ -634,13 +579,15 @@ class Induction:
         """Prove again what depends on an unproved assertion; update both lists."""
         failed = unproved_in(r for r in results if r.obligation.kind == "assertion")
         again = [i for i, answer in enumerate(answers) if failed.intersection(answer.goal.given)]
-        if not again or self._limit.remaining <= 0:  # they stay unproved
+        again = [i for i in again if isinstance(answers[i].outcome, Proved)]
+        if not again or self.left <= 0:  # they stay blocked
             return
         goals = tuple(self._plain_goals[answers[i].obligation.key] for i in again)
-        found = self.solve(replace(self.work, goals=goals), suspects=True)
-        for i, answer, result in zip(again, found, self._results(found), strict=True):
-            answers[i] = answer
-            results[i] = result
+        found = self.solve(replace(self.work, goals=goals), failing=self.finder.failing)
+        for i, answer in zip(again, found, strict=True):
+            if isinstance(answer.outcome, Proved):
+                answers[i] = answer
+                results[i] = self._result(answer, answer.outcome)
 
     def _without_unproved(self, answers: list[Answer], results: Sequence[ObligationResult]) -> None:
         """Prove the dependents of unproved claims again without these; update `answers`.
@@ -651,9 +598,8 @@ class Induction:
         2001). An answer that is not replaced still says what it depends on.
         """
         out = unproved_in(results)
-        effort, most = self.policy.reproofs()
-        until = self._limited(Deadline(None), most, _REPROOF_SHARE)
-        while until.remaining > 0:
+        until = self._limited(Deadline(None), _REPROOFS, _REPROOF_SHARE)
+        while until.remaining > 0 and not self.options.ends_at_step:
             again = [
                 i
                 for i, answer in enumerate(answers)
@@ -670,11 +616,13 @@ class Induction:
                     for goal in (answers[i].goal for i in again)
                 ),
             )
+            kept = tuple(claim for claim in self.model.properties if claim.name not in out)
+            finder = self.finder.with_hypotheses(kept)
             with timed("obligations"):
                 found = solve(
                     work,
                     resources=self.options.resources,
-                    strategy=Strategy(effort=effort),
+                    strategy=Strategy(effort="normal", failing=finder.failing),
                     stopping=Stopping(
                         timeout=until.seconds_left, most=until.work_left, fails_once=True
                     ),
@@ -689,16 +637,15 @@ class Induction:
 class _Abstraction(Induction):
     """The obligations with opaque payloads. A counterexample to one only ends the attempt."""
 
-    after_failure = 0.0
-
     def __init__(self, abstract: Model, concrete: Induction) -> None:
         options = replace(concrete.options, timeout=_ABSTRACT_SHARE * concrete.left)
-        lemmas = DerivedLemmas(concrete.lemmas.names, concrete.lemmas.postponed)
+        lemmas = DerivedLemmas(concrete.lemmas.names, steps={})
         # Its steps are not the spec's, so only a hard obligation can end an attempt here.
         super().__init__(
             abstract, options, Observer(concrete.progress), concrete.findings, lemmas=lemmas
         )
         self._ends_if_hard = concrete._ends_if_hard
+        self._steps = concrete._steps
         self.concrete = concrete
 
     def _look_early(self, answer: Answer) -> None:
@@ -709,8 +656,9 @@ class _Abstraction(Induction):
                     self.concrete._look_early(replace(answer, goal=goal))
                     self.obstacle = self.concrete.obstacle
 
-    def _may_hold(self, key: Key) -> bool:
-        return self.concrete._may_hold(key)
+    @property
+    def has_ended(self) -> bool:
+        return self.obstacle is not None or self.concrete.has_ended
 
     def reusable(self, answers: Sequence[Answer]) -> dict[Key, Answer]:
         """Return the proofs that can stand beside those of the spec's own model.
@@ -734,21 +682,6 @@ class _Abstraction(Induction):
 def unproved_in(results: Iterable[ObligationResult]) -> set[str]:
     """Return the names of what has an obligation that is not proved."""
     return {r.obligation.name for r in results if not isinstance(r.verdict, Proved)}
-
-
-def _claim_by_claim(answers: Sequence[Answer], open_: Sequence[int], first: Set[Key]) -> list[int]:
-    """Return the positions of open answers, so that each claim gets a failing step before any two.
-
-    Those for which the solver has found a state come first, since they most likely have one.
-    """
-    turns = Counter[tuple[bool, str]]()
-    rank: dict[int, tuple[bool, int]] = {}
-    for i in sorted(open_, key=lambda i: answers[i].obligation.key not in first):
-        is_undecided = not isinstance(answers[i].outcome, Failed)
-        kind = is_undecided, answers[i].obligation.name
-        rank[i] = is_undecided, turns[kind]
-        turns[kind] += 1
-    return sorted(rank, key=rank.__getitem__)
 
 
 def _size(answer: Answer) -> tuple[bool, int]:

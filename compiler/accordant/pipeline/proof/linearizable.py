@@ -20,6 +20,7 @@ from accordant.modelcheck.confirm import confirmed
 from accordant.modelcheck.replay import ReplayError
 from accordant.prove.observer import Observer, Progress
 from accordant.prove.options import VerifyOptions
+from accordant.prove.stopped_checks import stopped
 from accordant.verdict import (
     NOT_CHECKED,
     Cause,
@@ -80,7 +81,7 @@ def with_objects(
                 partial(decide_scenario, model, claim, scenario, options.search_seconds),
             )
         if result is not None:
-            result = replace(result, verdict=options.policy.stopped(result.verdict, scenario.name))
+            result = replace(result, verdict=stopped(result.verdict, scenario.name, options))
         shown.append(result or ScenarioResult(scenario, Unknown("out of time", cause=Cause.TIME)))
 
     def result_of(claim: Linearizability) -> LinearizabilityResult:
@@ -178,7 +179,7 @@ def _result(
         verdict = check(model, claim, *limits, violating, given, seed=options.seed)
         sizes = HandlerSizes(model, options.seed)
         verdict = exercised(model, verdict, sizes, again, given, code, needs_probe=False)
-    return LinearizabilityResult(claim, options.policy.stopped(verdict, claim.name), marks)
+    return LinearizabilityResult(claim, stopped(verdict, claim.name, options), marks)
 
 
 def _searched(model: Model, marks: PropertyResult, work: float) -> PropertyResult:

@@ -26,12 +26,16 @@ from accordant.model.liveness.additions import Extended, contradictions, extende
 from accordant.model.liveness_rule import EVENT, reduced, step_name
 from accordant.model.system import Action, Axiom, CallSite, Eventuality, Model, Requested
 from accordant.model.term import FALSE, TRUE, Sum, Term, subterms
-from accordant.prove.lemmas.on_demand import OnDemand
+from accordant.prove.counterexample import Context, CounterexampleFinder
+from accordant.prove.lemmas.on_demand import on_demand
 from accordant.prove.options import VerifyOptions
 from accordant.verdict import Obligation
 
 _DERIVATION = 10.0
 """The most work for reading the lemmas off the code."""
+
+_LARGER = 2.0
+"""The work for a failing step in the larger instances. Without one, a step is repaired too."""
 
 _KINDS = (Kind.FACT, Kind.CARRIED, Kind.CASES)
 """The derived lemmas that are offered, in this order. The others are about safety claims."""
@@ -90,7 +94,7 @@ class AdditionSearch:
             # Few proofs need these, and the others become harder to recheck with them.
             reserve = _stated(self._model, scopes.lemmas(self._model))
         self._lemmas += (_Lemma(Kind.FACT, fact, "") for fact in timer_facts(self._model))
-        self._guess(unproved)
+        self._guess(self._still_failing(unproved))
         while (failures := self._attempt()) and self._deadline.remaining > 0:
             if not (self._repair(failures) or self._retract(failures)):
                 if not reserve:
@@ -104,6 +108,27 @@ class AdditionSearch:
     def likely(self) -> tuple[Term, ...]:
         """The derived lemmas that no attempt has dropped. Only those that it needed are proved."""
         return tuple(lemma.formula for lemma in self._lemmas)
+
+    def _still_failing(self, unproved: Sequence[Obligation]) -> list[Obligation]:
+        """Return those that a step breaks in spite of the lemmas. A needless remedy can be huge."""
+        longer = extended(self._model, self._claim, [], [one.formula for one in self._lemmas])
+        problem = reduced(self._model, longer.claim)
+        numbers = enumerate(longer.origins, 1)
+        names = {
+            step_name(self._claim, origin): step_name(self._claim, number)
+            for number, origin in numbers
+            if isinstance(origin, int)
+        }
+        actions = {action.name: action for action in problem.actions}
+        finder = CounterexampleFinder(Context(problem, problem.properties, (*self._facts,)))
+
+        def fails(one: Obligation) -> bool:
+            if one.action is None or (name := names.get(one.name)) is None:
+                return False
+            action = actions.get(one.action.name.replace(one.name, name))
+            return action is None or any(finder.failing([Obligation(one.kind, name, action)]))
+
+        return [*filter(fails, unproved)]
 
     def _guess(self, unproved: Sequence[Obligation]) -> None:
         """Add the remedies for all failures of the written proof at once, which saves attempts."""
@@ -133,13 +158,13 @@ class AdditionSearch:
         lemmas = dict(zip(names, self._lemmas, strict=True))
         offers = [{name for name in names if lemmas[name].kind is kind} for kind in _KINDS]
         problem = reduced(self._model, longer.claim)
-        options = VerifyOptions(cache=self._cache, seed=self._seed)
-        proofs = OnDemand(problem, self._facts, names, lambda _: offers, options)
+        options = VerifyOptions(cache=self._cache, seed=self._seed, counterexample_seconds=_LARGER)
+        proofs = on_demand(problem, self._facts, names, lambda _: offers, options)
         roots: list[str] = []
         needed: Set[str] = set()
         for group in _groups(longer):
             roots += group
-            needed = proofs.select(roots, self._deadline, lambda name: None)
+            needed = proofs.select(roots, self._deadline)
             if proofs.failed:
                 break
         self._needed = [lemma for name, lemma in lemmas.items() if name in needed]

@@ -3,7 +3,6 @@
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, suppress
 from functools import cached_property, partial
-from math import inf
 
 from msgspec import structs
 
@@ -18,14 +17,15 @@ from accordant.modelcheck.instances.handler_sizes import HandlerSizes
 from accordant.modelcheck.replay import ReplayError
 from accordant.pipeline.proof.induction import Induction, unproved_in
 from accordant.pipeline.proof.time_limit import name_of
-from accordant.prove.effort.stopped_checks import (
+from accordant.prove.obligations import Obligations
+from accordant.prove.solve import Answer
+from accordant.prove.stopped_checks import (
     AFTER_FIRST_LOOK,
     after_failed_step,
     cut_short,
+    stopped,
     with_usual_limits,
 )
-from accordant.prove.obligations import Obligations
-from accordant.prove.solve import Answer
 from accordant.prove.theory import Effort
 from accordant.verdict import (
     Cause,
@@ -86,6 +86,10 @@ def failures(model: Model, properties: Iterable[PropertyResult]) -> set[str]:
     return {one.status for one in counted if one.status != "proved"}
 
 
+_GLANCE = 0.5
+"""The work for a liveness claim in a quick run whose safety claims are not all proved."""
+
+
 class Liveness:
     """The liveness claims of a model whose safety `properties` have their verdicts."""
 
@@ -103,14 +107,13 @@ class Liveness:
         self._progress = induction.progress
         self._properties = properties
         self._observer = induction.observer
-        self._policy = induction.policy
         self._failures = failures(self._model, properties)
         self._most = self._limits()
 
     @cached_property
     def _is_brief(self) -> bool:
         """Whether the report fails whatever these claims do, and they get only a glance."""
-        return self._policy.liveness_if_unproved < inf and bool(self._failures)
+        return self._options.is_quick and bool(self._failures)
 
     @cached_property
     def _handler_sizes(self) -> HandlerSizes:
@@ -121,7 +124,7 @@ class Liveness:
         most = _POSSIBLE_SHARE * self._options.search_seconds
         count = len(self._model.possibilities) + len(self._model.eventualities)
         if self._is_brief:
-            return min(most, self._policy.liveness_if_unproved), self._induction.left
+            return min(most, _GLANCE), self._induction.left
         if self._failures and count and not self._options.resumes_liveness:
             return min(most, FIRST_CHECK), self._induction.left * _FIRST_SHARE / count
         return most, self._induction.left
@@ -305,8 +308,8 @@ class Liveness:
                 return result
         match result.verdict:
             case Unknown(out_of_time=True) as late:
-                if not self._policy.has_slow_stages:
-                    late = self._policy.stopped(late, name_of(result))
+                if self._options.is_quick:
+                    late = stopped(late, name_of(result), self._options)
                 elif work < _POSSIBLE_SHARE * self._options.search_seconds:
                     late = cut_short(late, name_of(result), AFTER_FIRST_LOOK)
                 elif min(work, seconds) < _HURRIED:

@@ -5,7 +5,7 @@ from collections.abc import Callable, Collection, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from functools import cached_property
-from itertools import groupby
+from itertools import groupby, islice
 
 from msgspec.structs import replace
 
@@ -183,8 +183,6 @@ class _Check:
         self._problem = reduced(model, longer.claim)
         own = {p.name for p in self._problem.properties[len(model.properties) :]}
         self._work = work_of(self._problem, facts, only={*own, *unproved})
-        if not model.calls:  # the steps' witnesses need larger models than the light attempts try
-            self._work.light.omit_models()
         self._order = _reporting_order(claim, longer) if added.steps else {}
         self._stepwise = stepwise
 
@@ -298,11 +296,11 @@ def _counterexample(
 ) -> Refuted | None:
     alone = replace(problem, actions=() if obligation.action is None else (obligation.action,))
     finder = CounterexampleFinder(Context(alone, alone.properties, tuple(facts)))
-    finder, found = finder.shallow() if shallow else finder, None
+    sizes, found = islice(finder.sizes(), 2 if shallow else None), None
     # The rule's own formulas may lack guards too. The evaluator then rejects the state.
     rejections = [ReplayError] if has_computed_values(problem) else []
     with heuristic("the search for a state in which a proof fails"), suppress(*rejections):
-        found = finder.find(obligation, min(_COUNTEREXAMPLE_WORK, deadline.work_left))
+        found = finder.find(obligation, min(_COUNTEREXAMPLE_WORK, deadline.work_left), sizes)
     return None if found is None else Refuted(found)
 
 

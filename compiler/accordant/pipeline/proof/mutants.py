@@ -48,10 +48,8 @@ from accordant.pipeline.proof.liveness_proof import is_ever_due
 from accordant.pipeline.proof.mutant_versions import Proof, Version
 from accordant.pipeline.proof.other_lemmas import proved_again
 from accordant.pipeline.proof.spec_findings import findings_of
-from accordant.pipeline.proof.stages.last_run import continuing
 from accordant.pipeline.proof.stages.of_spec import prove_without_inference
 from accordant.pipeline.proof.time_limit import name_of
-from accordant.prove.effort.policy import QUICK
 from accordant.prove.hypotheses.used_assumptions import work_of
 from accordant.prove.lemmas.declaration import Declaration
 from accordant.prove.obligations import Obligations
@@ -272,8 +270,6 @@ class _Mutant:
             work = work_of(part or problem, facts, only=steps)
             if part is not None:
                 work = _of_steps(work)
-            if not model.calls:  # as in `liveness_proof`
-                work.light.omit_models()
             goals = Goals(part or problem, facts, work, self._cache, self._proof.uses)
             attempts = Attempts.ALL if self._open is None else Attempts.SHORT
             if (failure := goals.first_failure(steps, attempts)) is not None:
@@ -293,10 +289,10 @@ class _Mutant:
         if has_same_claims and not self._edited.unseen_besides(taken | self._original.unseen):
             return
         options = VerifyOptions(
-            timeout=inf, search=False, instances=False, cache=self._cache, policy=QUICK
+            timeout=inf, search=False, instances=False, cache=self._cache, is_quick=True
         )
         edited = proved.written
-        report = prove_without_inference(edited, continuing(edited, options))
+        report = prove_without_inference(edited, options)
         if report.status in ("unreachable handler", "vacuous"):
             yield EditResult("caught", "the vacuity checks")
 

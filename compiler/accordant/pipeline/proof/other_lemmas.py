@@ -19,7 +19,6 @@ from accordant.model.system import Model
 from accordant.mutation.edits import Edit
 from accordant.pipeline.proof.mutant_versions import Version
 from accordant.pipeline.proof.stages.selection import select
-from accordant.prove.effort.policy import QUICK
 from accordant.prove.options import VerifyOptions
 from accordant.verdict import EditResult
 
@@ -76,7 +75,7 @@ def _with_derived(mutant: Version, claims: Collection[str], cache: Cache) -> Ver
     invariants = _lemmas(spec.model, claims)
     # A lemma about a history is of no use alone.
     earlier = () if any(lemma.is_auxiliary for lemma in mutant.lemmas) else mutant.lemmas
-    options = VerifyOptions(timeout=inf, cache=cache, policy=QUICK)
+    options = VerifyOptions(timeout=inf, cache=cache, is_quick=True)
     chosen = select(spec, options, optional=invariants, earlier=earlier)
     if not chosen.suffice:
         return mutant if spec.model.outlines else None

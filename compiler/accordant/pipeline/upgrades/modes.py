@@ -26,7 +26,6 @@ from accordant.pipeline.proof.finishing import (
     infer_seconds,
     options_of,
 )
-from accordant.pipeline.proof.stages.last_run import continuing
 from accordant.pipeline.proof.stages.of_upgrade import attempt
 from accordant.pipeline.sizes import checked_sizes
 from accordant.pipeline.spec_run import SpecRun
@@ -94,13 +93,13 @@ def _check(
         # It may violate a claim that the new version has dropped, and its lemmas are still needed.
         alone = replace(options, objects=marked, vacuity=False, sizes=(), stops_at_bugs=False)
         with timed("old versions"):
-            checked.old.append(stages(one, continuing(one, alone), Observer(call.advance), seconds))
+            checked.old.append(stages(one, alone, Observer(call.advance), seconds))
         if (execution := _forbidden(checked.old[-1], checked.new)) is not None:
             checked.unsafe = index, execution
             return
     old = [_with_inferred(one, report) for one, report in zip(plan.old, checked.old, strict=True)]
     new = _with_inferred(plan.new, checked.new)
-    if not options.policy.has_slow_stages:
+    if options.is_quick:
         seconds = 0.0
 
     def rolls(index: int) -> bool:

@@ -29,6 +29,7 @@ from accordant.model.term import (
     symbols_of,
 )
 from accordant.prove.encoding.columns import Columns
+from accordant.prove.encoding.fixed_keys import with_fixed_keys
 from accordant.prove.encoding.relational import relationalise
 from accordant.prove.encoding.sizes_as_quorums import with_quorum_tests
 from accordant.prove.obligations import Encodings, Generator, Obligations
@@ -50,7 +51,7 @@ def generator_of(
     model: Model, facts: Sequence[Axiom], *, lemmas: bool = True, counted: bool = False
 ) -> Generator:
     """Return what gives `work_of` for any value of `only`."""
-    switched = _with_named_guards(_switched(model))
+    switched = with_fixed_keys(_with_named_guards(_switched(model)))
     # A proof whose properties mention no quorum needs its sizes as numbers, unless it has facts
     # about quorums that no handler uses: those can only be meant for the sizes.
     members = {quorum.member for quorum in model.quorums}

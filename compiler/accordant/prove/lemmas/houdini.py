@@ -17,13 +17,13 @@ from accordant.prove.obligations import Obligations, exclusion
 from accordant.prove.observer import Progress
 from accordant.prove.options import VerifyOptions
 from accordant.prove.quorums.facts import prove_facts, usable
-from accordant.prove.request import Stopping, Strategy
+from accordant.prove.request import Failing, Stopping, Strategy
 from accordant.prove.solve import NOT_ASKED, Answer, Failed, solve
 from accordant.prove.theory import Effort
 from accordant.verdict import Obligation, ObligationResult, Proved
 
 _LOOK = 2.0
-"""Seconds for a small counterexample to an obligation, before the solver gets more time."""
+"""The work for a small counterexample to an obligation, before the solver gets more time."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -62,6 +62,7 @@ class Houdini(Fixpoint[str, Goal]):
         progress(0, 1, "generating proof obligations")
         self._axioms = usable(model, prove_facts(model, options.cache))
         self._work = work_of(model, self._axioms)
+        self._finder = CounterexampleFinder(Context(model, model.properties, self._axioms))
         self._dropped: set[str] = set()
         self._failed: dict[str, Obligation] = {}
         self._answers = {goal: Answer(goal, NOT_ASKED, (), 0.0) for goal in self._work.goals}
@@ -128,7 +129,11 @@ class Houdini(Fixpoint[str, Goal]):
 
     def _attempt(self, claims: Sequence[str]) -> list[tuple[str, Goal]]:
         due = {goal for _, goal in self._open_goals(claims)}
-        answers = self._solve([a for goal, a in self._answers.items() if goal in due], "normal")
+        answers = self._solve(
+            [a for goal, a in self._answers.items() if goal in due],
+            "normal",
+            self._remaining_finder().failing,
+        )
         self._answers.update((answer.goal, answer) for answer in answers)
         open_ = [one.goal for one in answers if not _holds(one) and one.outcome != NOT_ASKED]
         return [(goal.obligation.name, goal) for goal in self._failures(open_)]
@@ -175,13 +180,12 @@ class Houdini(Fixpoint[str, Goal]):
         if is_required and self._is_refuted():
             self._has_given_up = True
             return [*open_]
-        properties = tuple(p for p in self._model.properties if p.name not in self._dropped)
-        finder = CounterexampleFinder(Context(self._model, properties, self._axioms))
-        declared = {p.name for p in properties}
+        finder = self._remaining_finder()
+        declared = {p.name for p in finder.context.hypotheses}
         for goal in open_:
             obligation = goal.obligation
             if obligation.kind == "assertion" or obligation.name in declared:
-                if not finder.has_counterexample(obligation, max(0.0, min(_LOOK, time_left()))):
+                if finder.find(obligation, _LOOK) is None:
                     break
                 false.append(goal)
         efforts: tuple[Effort, ...] = () if false else ("high only", "highest only")
@@ -201,10 +205,16 @@ class Houdini(Fixpoint[str, Goal]):
                 break
         return false
 
+    def _remaining_finder(self) -> CounterexampleFinder:
+        properties = tuple(p for p in self._model.properties if p.name not in self._dropped)
+        return self._finder.with_hypotheses(properties)
+
     def _current(self) -> Obligations:
         return self._work.assuming(self._work.names - self._dropped)
 
-    def _solve(self, earlier: Sequence[Answer], effort: Effort) -> list[Answer]:
+    def _solve(
+        self, earlier: Sequence[Answer], effort: Effort, failing: Failing = lambda some: ()
+    ) -> list[Answer]:
         done, options = 0, self._options
 
         def count(answer: Answer) -> None:
@@ -217,7 +227,7 @@ class Houdini(Fixpoint[str, Goal]):
         return solve(
             replace(self._current(), goals=tuple(answer.goal for answer in earlier)),
             resources=options.resources,
-            strategy=Strategy(effort=effort),
+            strategy=Strategy(effort=effort, failing=failing),
             stopping=Stopping(
                 timeout=min(options.timeout, time_left()), fails_once=effort == "normal"
             ),

@@ -99,7 +99,6 @@ MINIMAL: Final[tuple[Effort, ...]] = ("minimal",)
 NORMAL: Final[tuple[Effort, ...]] = ("normal", "high", "highest")
 HIGH: Final[tuple[Effort, ...]] = ("high", "highest", "high only")
 HIGHEST: Final[tuple[Effort, ...]] = ("highest", "highest only")
-DEEP: Final[tuple[Effort, ...]] = ("deep",)
 
 SMALL: Final = 100_000
 MEDIUM: Final = 500_000
@@ -175,8 +174,6 @@ def _first_order() -> Iterator[Attempt]:
     yield from _projected()
 
     # Larger budgets.
-    # Needed by tests/prove/spellings/cas_store_named.accord, in a quick round:
-    yield Attempt(DEEP, "all", "both ways", 4 * LARGE, when="no projections")
     # Model-based instantiation tries too many names for the columns of a message with a record.
     # Needed by tests/prove/spellings/cas_store_named.accord:
     yield Attempt(HIGH, "all", "both ways", 4 * LARGE, when="wide")
@@ -195,7 +192,7 @@ def _projected() -> Iterator[Attempt]:
     # Needed by tests/prove/spellings/cas_store.accord:
     yield Attempt(NORMAL, "all", "both ways", MEDIUM, projected=True, movable=True)
     # Needed by tests/prove/spellings/cas_store.accord:
-    yield Attempt(HIGH + DEEP, "all", "both ways", 4 * LARGE, projected=True, repeated=True)
+    yield Attempt(HIGH, "all", "both ways", 4 * LARGE, projected=True, repeated=True)
 
 
 def _integers() -> Iterator[Attempt]:

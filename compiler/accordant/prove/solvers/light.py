@@ -14,16 +14,14 @@ Needed by benchmarks/rounds/certificates.accord, in a quick round.
 from collections.abc import Iterable, Mapping, Sequence, Set
 from dataclasses import dataclass, replace
 from functools import cached_property
-from typing import Final, Literal, NamedTuple
+from typing import Final
 
 from accordant.cache import Cache
-from accordant.deadline import Deadline, meter
+from accordant.deadline import Deadline
 from accordant.model.system import Action, Model, Update
 from accordant.model.term import (
     TRUE,
-    AtMost,
     Quantified,
-    Sum,
     Symbol,
     Term,
     Var,
@@ -42,50 +40,15 @@ _MATCHING: Final = 40_000
 _MODEL_BASED: Final = 60_000
 """Z3's steps for E-matching, and for model-based instantiation after that."""
 
-_STEPS_PER_CREDIT: Final = 80_000
-_MOST_MATCHING: Final = 200_000
-"""Where E-matching mostly succeeds it gets more steps, which still cost less than the prover."""
+_EXACT_MATCHING: Final = 200_000
+"""The steps for E-matching in a spec with services, where it mostly succeeds."""
 
 _STEPS_PER_CHARACTER: Final = 2
 """The least budget, by the length of the hypotheses. Z3 counts about a third of a step for each
 character before it makes any instance, so a fixed budget would go to reading a large proof."""
 
-_SIZES: Final = (1, 2)
-_SMALL_MODEL: Final = 120_000
-"""Before the latter, Z3 gets so many steps for a model with sorts of each size."""
-
-_LARGE_PROOF: Final = 30_000
-_LARGER_SIZES: Final = (2, 3)
-_MODEL_STEPS_PER_CHARACTER: Final = 60
-"""With hypotheses of more characters, that budget ends before any model is found. Where one is
-expected, these sizes get a budget by the length. Needed by `coverage` of sharded_store.accord."""
-
-_CREDIT: Final = 0.5
-_REWARD: Final = 0.03
-"""Failed attempts may take so much work, and so much more for each obligation that is decided here.
-Beyond that, an obligation is only tried with its own property. That keeps the loss small where
-quantifiers alternate, as in Paxos."""
-
-_SMALL_CREDIT: Final = 0.4
-_MODEL_CREDIT: Final = 0.2
-_MODEL_REWARD: Final = 0.1
-"""The same for the search for small models, and apart from it for model-based instantiation. A
-model spares the prover all its attempts. Where claims are true and hard, both end soon."""
-
 _HARD: Final = "proved by the other engines"
 """In the cache, a core with only this says that the proof is filed under the obligation's task."""
-
-type Status = Literal["unsat", "sat", "probably sat", "unknown"]
-"""`sat`: the hypotheses do not prove it, in any encoding. `probably sat`: the same, unless the
-proof needs that a counter has a next value, that sets with the same members are one value, or a sum
-or list in a hypothesis on other variables."""
-
-
-class Result(NamedTuple):
-    """What came of some attempts. The `core` of a proof has the names of its hypotheses."""
-
-    status: Status
-    core: frozenset[str] = frozenset()
 
 
 @dataclass(frozen=True, slots=True)
@@ -131,10 +94,6 @@ class Light:
         self._failures: dict[str, str] = {}
         self._named: tuple[object, dict[str, str]] | None = None
         """The last hypotheses that `cached` was asked about, and their names by their digests."""
-        self._is_quick = False
-        self._credit = _CREDIT
-        self._small_credit = _SMALL_CREDIT
-        self._model_credit = _MODEL_CREDIT
 
     # --- the cache ----------------------------------------------------------------------------
 
@@ -151,6 +110,10 @@ class Light:
         name = goal.obligation.name
         own = {h.digest for h in self._hypotheses(goal, usable & {name}) if h.name == name}
         return frozenset(name if used in own else names[used] for used in core)
+
+    def is_stored(self, goal: Goal, usable: Set[str], cache: Cache) -> bool:
+        """Whether the cache has a proof, or the other engines have found one before."""
+        return self.cached(goal, usable, cache) is not None or self.was_hard(goal, cache)
 
     def store(self, goal: Goal, core: Set[str], cache: Cache) -> None:
         """Store a proof. Axioms may share a name, so all those of a name count as used."""
@@ -169,97 +132,27 @@ class Light:
         """Store that the other engines have proved a goal."""
         cache.store(f"hard {self._query(goal).label}", (_HARD,))
 
-    def has_failed(self, goal: Goal, usable: Set[str], cache: Cache, way: str) -> bool:
-        """Whether a goal was tried in vain in some `way`, with these properties or more."""
-        tried = cache.get(f"in vain {way} {self._query(goal).label}", frozenset[str])
-        return tried is not None and all(h.digest in tried for h in self._hypotheses(goal, usable))
-
-    def note_failure(self, goal: Goal, usable: Set[str], cache: Cache, way: str) -> None:
-        """Store what `has_failed` asks."""
-        tried = sorted(one.digest for one in self._hypotheses(goal, usable))
-        cache.put(f"in vain {way} {self._query(goal).label}", tried)
-
-    def join_round(self, failures: dict[str, str]) -> None:
-        """Work for a quick round: skip the queries that have failed in it, and add to them."""
-        self._failures = failures
-        self._is_quick = True
-
-    def omit_models(self) -> None:
-        """Make only the attempts by E-matching, where the others are known to be mostly in vain."""
-        self._small_credit = 0.0
-        self._model_credit = 0.0
-
-    def label(self, goal: Goal) -> str:
-        """Return a digest of a goal's formulas, without its hypotheses."""
-        return self._query(goal).label
-
     # --- attempts -----------------------------------------------------------------------------
 
-    @property
-    def is_worthwhile(self) -> bool:
-        """Whether attempts with many hypotheses have paid for their failures so far."""
-        return self._credit > 0
-
-    def prove(self, goal: Goal, usable: Set[str], deadline: Deadline) -> Result:
-        """Try a goal with ever more of the `usable` properties, so that its core is small."""
+    def prove(self, goal: Goal, usable: Set[str], deadline: Deadline) -> frozenset[str] | None:
+        """Return a proof's core, which is small since the `usable` properties come in stages."""
         query, name = self._query(goal), goal.obligation.name
         every = self._hypotheses(goal, self.relevant(goal, usable))
         alone = self._hypotheses(goal, usable & {name})
         near = [one for one in every if one in alone or _is_near(one.formula.reads, query.reads)]
-        choices = (alone, near, every) if self.is_worthwhile else (alone,)
-        begun = meter().done
-        status = "unknown"
-        for hypotheses in {len(some): some for some in choices}.values():
+        status, core = "unknown", frozenset[str]()
+        for hypotheses in {len(some): some for some in (alone, near, every)}.values():
             status, core = self._by_matching(goal, hypotheses, deadline)
             if status in ("unsat", "unknown"):
                 break
-        matching = meter().done - begun
-        result = Result("unsat", core) if status == "unsat" else Result("unknown")
-        if status in ("saturated", "sat") and self.is_worthwhile:
-            result = self._by_models(goal, every, deadline, is_sat=status == "sat")
-        self._credit += -matching if result.status == "unknown" else _REWARD
-        return result
+        if status == "saturated":
+            status, core = self._check(query, every, deadline, model_based=True)
+        return core if status == "unsat" else None
 
     def attempt(self, goal: Goal, usable: Set[str], deadline: Deadline) -> frozenset[str] | None:
         """Return a core if E-matching proves a goal with some properties at once."""
-        hypotheses = self._hypotheses(goal, usable)
-        begun = meter().done
-        status, core = self._by_matching(goal, hypotheses, deadline)
-        if status == "unknown":
-            self._credit -= meter().done - begun
-        elif status == "unsat":
-            self._credit += _REWARD
+        status, core = self._by_matching(goal, self._hypotheses(goal, usable), deadline)
         return core if status == "unsat" else None
-
-    def seems_false(self, goal: Goal, usable: Set[str], deadline: Deadline) -> bool:
-        """Whether E-matching runs out of instances. In a service there is then mostly a model."""
-        hypotheses = self._hypotheses(goal, usable)
-        if self._meaning_of_sat(goal, hypotheses) == "unknown":
-            return False
-        status, _ = self._by_matching(goal, hypotheses, deadline)
-        return status in ("saturated", "sat")
-
-    def decide_large(self, goal: Goal, usable: Set[str], deadline: Deadline) -> Status:
-        """Try again, whatever has failed before, if a goal has many hypotheses and may be false.
-
-        This is only for services. A consensus protocol has no small model that Z3 would find.
-        """
-        hypotheses = self._hypotheses(goal, self.relevant(goal, usable))
-        texts = [one.formula.text for one in hypotheses]
-        length = sum(map(len, texts))
-        meaning = self._meaning_of_sat(goal, hypotheses)
-        if not self._model.calls or length < _LARGE_PROOF or meaning == "unknown":
-            return "unknown"
-        if self._by_matching(goal, hypotheses, deadline)[0] == "unsat":
-            return "unsat"
-        facts = self._query(goal).facts
-        steps = _MODEL_STEPS_PER_CHARACTER * length
-        for size in _LARGER_SIZES:
-            solver = LightSolver(self._encoding.declarations, size)
-            answer = solver.check(facts, texts, steps, deadline.remaining, model_based=True)
-            if answer.status == "sat":
-                return meaning
-        return "unknown"
 
     def relevant(self, goal: Goal, usable: Set[str]) -> frozenset[str]:
         """Return those of some properties that can matter to a goal."""
@@ -299,8 +192,8 @@ class Light:
         key = digest(query.label, str(model_based), *(one.digest for one in hypotheses))
         if key in self._failures:
             return self._failures[key], frozenset()
-        earned = min(_MOST_MATCHING, int(_STEPS_PER_CREDIT * self._credit)) if query.is_exact else 0
-        steps = _MODEL_BASED if model_based else max(_MATCHING, earned)
+        is_easy = query.is_exact and self._model.calls
+        steps = _MODEL_BASED if model_based else _EXACT_MATCHING if is_easy else _MATCHING
         steps = max(steps, _STEPS_PER_CHARACTER * sum(map(len, texts)))
         answer = self._solver.check(
             query.facts, texts, steps, deadline.remaining, model_based=model_based
@@ -309,87 +202,11 @@ class Light:
             self._failures[key] = answer.status
         return answer.status, frozenset(hypotheses[position].name for position in answer.core)
 
-    def _by_models(
-        self, goal: Goal, hypotheses: Sequence[_Hypothesis], deadline: Deadline, *, is_sat: bool
-    ) -> Result:
-        """Decide a query that E-matching has not proved, unless that is mostly in vain."""
-        query = self._query(goal)
-        meaning = self._meaning_of_sat(goal, hypotheses)
-        if is_sat:
-            return Result(meaning)
-        # Most such queries are satisfiable, and a small model is found soonest.
-        if meaning != "unknown" and self._small_credit > 0:
-            begun = meter().done
-            if self._has_small_model(query, hypotheses, deadline):
-                self._small_credit += _MODEL_REWARD
-                return Result(meaning)
-            self._small_credit -= meter().done - begun
-        if self._model_credit <= 0:
-            return Result("unknown")
-        begun = meter().done
-        status, core = self._check(query, hypotheses, deadline, model_based=True)
-        result = Result(meaning if status == "sat" else "unknown")
-        if status == "unsat":
-            result = Result("unsat", core)
-        self._model_credit += begun - meter().done if result.status == "unknown" else _MODEL_REWARD
-        return result
-
-    def _has_small_model(
-        self, query: _Query, hypotheses: Sequence[_Hypothesis], deadline: Deadline
-    ) -> bool:
-        key = digest(query.label, str(_SIZES), *(one.digest for one in hypotheses))
-        if key not in self._failures:
-            texts = [one.formula.text for one in hypotheses]
-            answers = (
-                solver.check(query.facts, texts, _SMALL_MODEL, deadline.remaining, model_based=True)
-                for solver in self._small_solvers
-                if deadline.remaining > 0
-            )
-            if any(answer.status == "sat" for answer in answers):
-                self._failures[key] = "sat"
-            elif deadline.seconds_left > 0:
-                self._failures[key] = "unknown"
-        return self._failures.get(key) == "sat"
-
-    def _meaning_of_sat(self, goal: Goal, hypotheses: Iterable[_Hypothesis]) -> Status:
-        """Return what a model shows. The other engines know more of counters, sums and lists."""
-        query = self._query(goal)
-        inexact = [one for one in hypotheses if not one.formula.is_exact]
-        is_apart = all(self._is_apart(one, goal) for one in inexact)
-        if not (query.is_exact and is_apart) or len(self._axioms) < len(self._given_axioms):
-            return "unknown"
-        is_doubtful = inexact or self._model.counters or self._encoding.sets
-        return "probably sat" if is_doubtful else "sat"
-
-    def _is_apart(self, hypothesis: _Hypothesis, goal: Goal) -> bool:
-        """Whether the sums or lists in a hypothesis are unlikely to matter to a goal.
-
-        Nearly every step of a service reads the table of `used[u] = sum(files[f].bytes …)`. A quick
-        round supposes that this matters only if `used` is read, or the claim compares numbers.
-        """
-        reads = hypothesis.formula.reads
-        query = self._query(goal)
-        if reads.isdisjoint(query.reads):
-            return bool(reads)
-        if not self._is_quick or (formula := self._sources.get(hypothesis.name)) is None:
-            return False
-        summed = [symbols_of(part) for part in subterms(formula) if type(part) is Sum]
-        variables = self._variables(reads)
-        totals = variables.difference(*summed)
-        claim = goal.question.goal
-        compares = any(type(part) is AtMost for part in subterms(claim))
-        is_claimed = compares and not variables.isdisjoint(symbols_of(claim))
-        return bool(totals) and totals.isdisjoint(self._variables(query.reads)) and not is_claimed
-
     # --- texts --------------------------------------------------------------------------------
 
     @cached_property
     def _solver(self) -> LightSolver:
         return LightSolver(self._encoding.declarations)
-
-    @cached_property
-    def _small_solvers(self) -> list[LightSolver]:
-        return [LightSolver(self._encoding.declarations, size) for size in _SIZES]
 
     @cached_property
     def _relevance(self) -> Relevance:

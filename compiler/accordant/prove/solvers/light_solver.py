@@ -9,7 +9,6 @@ Whether a proof is found may depend on the queries before it. The same run still
 answers, and a failure here only passes an obligation on to the other engines.
 """
 
-import re
 from collections.abc import Sequence
 from typing import Any, Final, Literal, NamedTuple
 
@@ -21,8 +20,6 @@ from accordant.prove.solvers.allocator import keep_memory
 _QUERY_WORK: Final = 0.002
 _STEP_WORK: Final = 1e-6
 """The work of a query, and of each of Z3's steps in it."""
-
-_SORT: Final = re.compile(r"\(declare-sort \|(.*)\| 0\)")
 
 _LONGEST: Final = 1e6
 """The seconds for a query that has no time limit."""
@@ -39,15 +36,10 @@ class Answer(NamedTuple):
 
 
 class LightSolver:
-    """Answers queries over a growing list of declarations.
+    """Answers queries over a growing list of declarations."""
 
-    With a `size`, each uninterpreted sort has so many elements. Z3 then finds models much sooner,
-    and they are models of the query. That it has none of this size proves nothing.
-    """
-
-    def __init__(self, declarations: Sequence[str], size: int | None = None) -> None:
+    def __init__(self, declarations: Sequence[str]) -> None:
         keep_memory()
-        self._size = size
         self._declarations = declarations
         self._declared = 0
         self._context = z3.Context()
@@ -96,8 +88,6 @@ class LightSolver:
         count = solver.statistics().get_key_value("rlimit count")  # that of the whole context
         spend(_QUERY_WORK + _STEP_WORK * min(steps, abs(count - self._steps)))
         self._steps = count
-        if answer == z3.Z3_L_FALSE and self._size is not None:
-            return Answer("unknown")
         if answer == z3.Z3_L_FALSE and not switched:
             return Answer("unsat")
         if answer == z3.Z3_L_FALSE:
@@ -110,17 +100,10 @@ class LightSolver:
 
     def _formula(self, text: str) -> Any:
         if text not in self._formulas:
-            commands = [*map(self._sized, self._declarations[self._declared :]), f"(assert {text})"]
+            commands = [*self._declarations[self._declared :], f"(assert {text})"]
             self._declared = len(self._declarations)
             (self._formulas[text],) = self._parser.from_string("\n".join(commands))
         return self._formulas[text]
-
-    def _sized(self, declaration: str) -> str:
-        sort = _SORT.fullmatch(declaration)
-        if sort is None or self._size is None:
-            return declaration
-        elements = " ".join(f"(|{number} of {sort[1]}|)" for number in range(self._size))
-        return f"(declare-datatypes ((|{sort[1]}| 0)) (({elements})))"
 
     def _with_switch(self, text: str) -> tuple[Any, Any]:
         """Return a constant that stands for a hypothesis in cores, and that it implies it."""

@@ -4,7 +4,7 @@ import math
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 
-from accordant.deadline import Deadline, meter
+from accordant.deadline import Deadline
 from accordant.prove.goals import Task
 from accordant.prove.solvers.prover import Effort, Finding, Prover, Theory
 from accordant.prove.theory import Failures
@@ -32,15 +32,12 @@ class Question:
     seconds: float
     work: float
     failed: Failures
-    without: frozenset[str] = frozenset()
-    """The properties that cannot matter to the task."""
 
     def answered_by(self, prover: Prover, deadline: Deadline) -> Finding:
         """Return what a prover finds until a deadline."""
-        failed, begun = dict(self.failed), meter().done
+        failed = dict(self.failed)
         limit = deadline if self.work == math.inf else deadline.after_work(self.work)
-        found = prover.prove(self.task, self.effort, self.near, limit, self.without, failed)
-        found = replace(found, work=meter().done - begun)
+        found = prover.prove(self.task, self.effort, self.near, limit, frozenset(), failed)
         return found if found.status == "unsat" else replace(found, failed=failed)
 
 

@@ -186,7 +186,9 @@ def _property(document: Verification, one: Property) -> Outcome:
         others = "".join(f"\n\nAnother counterexample:\n\n{other.text}" for other in one.others)
         return replace(outcome, details=outcome.details + others)
     if one.cause == "not_checked":
-        message = f"{one.name} was not checked, since another claim is refuted"
+        message = (
+            f"{one.name} was not checked, since the failure of another claim has ended the run"
+        )
         return replace(outcome, result="unchecked", message=message)
     if one.status not in ("proved", "vacuous"):
         return _open_property(document, one, outcome)

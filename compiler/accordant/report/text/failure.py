@@ -8,7 +8,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from accordant.document.proofs import FailingStep, Failure, Node, Verification
-from accordant.report.text.instances import deep_lines
+from accordant.report.text.instances import NOT_CHECKED, deep_lines
 from accordant.report.text.layout import WIDTH as WIDTH
 from accordant.report.text.layout import cut, wrapped
 from accordant.report.text.obligations import violation
@@ -169,7 +169,9 @@ def addition_lines(failure: Failure | None, margin: str = "") -> Iterator[str]:
 
 def _status(report: Verification, failure: Failure) -> Iterator[Block]:
     nodes = sorted(_with_joined_outlines(report.graph), key=_importance)
-    yield Block("proved", [*_proved(report, nodes)] or ["nothing"], 2, ",")
+    every = (*report.properties, *report.linearizabilities, *report.liveness, *report.scenarios)
+    unchecked = [one.name for one in every if one.cause == "not_checked"]
+    yield Block("proved", [*_proved(report, nodes)] or ["nothing"] * (not unchecked), 2, ",")
     if lines := sorted({one.place.line for one in report.depends_on_assumptions}):
         yield Block("assuming", [f"line {line}" for line in lines], 1, ",")
     stated = [node for node in nodes if not _is_lemma(node)]
@@ -187,6 +189,8 @@ def _status(report: Verification, failure: Failure) -> Iterator[Block]:
         *((r.name, "lossless" if r.warning else r.status) for r in report.liveness),
         *((r.name, r.status) for r in report.scenarios),
     ]
+    yield Block(NOT_CHECKED, unchecked, 1, ",")
+    others = [other for other in others if other[0] not in unchecked]
     words = {"holds": "holds in small instances", "unknown": "is undecided"}
     words["lossless"] = "holds in small instances, unless messages are lost"
     others.sort(key=lambda other: other[1] not in ("unknown", "lossless"))

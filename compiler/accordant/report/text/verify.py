@@ -426,9 +426,12 @@ def _rest(document: Verification, details: bool, width: int) -> Iterator[str]:
         yield from undecided(document, () if details else document.inferred, details=details)
     unchecked = (one.name for one in _summarised(document) if one.cause == "not_checked")
     if (name := next(filter(str.isidentifier, unchecked), "")) and document.selected != [name]:
-        yield from wrapped(
-            f"A violation ends the run. To check another claim, use `--only {name}`.", width
+        end = (
+            "A violation ends the run"
+            if document.failure is None
+            else "A failing step ends a quick round"
         )
+        yield from wrapped(f"{end}. To check another claim, use `--only {name}`.", width)
     if document.inference_notes:
         yield from ("", *(f"  {line}".rstrip() for line in document.inference_notes))
     if document.failure is not None and (document.failure.additions or details):

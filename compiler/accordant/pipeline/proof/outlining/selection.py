@@ -24,7 +24,7 @@ from accordant.pipeline.proof.outlining.restating import Topic, outlines_for, to
 from accordant.pipeline.proof.stages.of_spec import prove_without_inference
 from accordant.pipeline.proof.stages.selection import select
 from accordant.prove.lemmas.declaration import Declaration, claims, text_of
-from accordant.prove.lemmas.on_demand import OnDemand
+from accordant.prove.lemmas.on_demand import on_demand
 from accordant.prove.lemmas.spec_names import spec_words
 from accordant.prove.quorums.facts import prove_facts, usable
 from accordant.typecheck.tasks.names import numbered
@@ -156,8 +156,8 @@ class _Selection:
             if c.span is not None and c.span.source.path == path and c.span.line in lines
         }
         facts = usable(model, prove_facts(model, cache))
-        proofs = OnDemand(model, facts, (), lambda obligation: (), self._options)
-        proofs.select([*own], self._deadline, lambda name: None)
+        proofs = on_demand(model, facts, (), lambda obligation: (), self._options)
+        proofs.select([*own], self._deadline)
         if proofs.failed or proofs.is_complete:
             return {own[one.name] for one in proofs.failed if one.name in own}
         return {*lines}

@@ -17,10 +17,9 @@ from accordant.pipeline.proof.declarations import (
     with_those_that_compile,
 )
 from accordant.pipeline.proof.extended_proof import is_proved, try_with_derived, with_inferred
-from accordant.pipeline.proof.induction import Obstacle
+from accordant.pipeline.proof.induction import Obstacle, Until
 from accordant.pipeline.proof.stages.last_run import record
 from accordant.pipeline.proof.stages.state import Guess, SpecState
-from accordant.prove.effort.policy import Until
 from accordant.prove.lemmas.declaration import Declaration
 from accordant.prove.quorums.facts import prove_facts
 from accordant.verdict import FactProved, Report

@@ -17,10 +17,7 @@ from accordant.frontend import Compiled
 from accordant.model.system import Model
 from accordant.model.term import Term
 from accordant.pipeline.proof.declarations import with_those_that_compile
-from accordant.prove.effort.policy import Quick
-from accordant.prove.effort.quick_round import QuickRound
 from accordant.prove.lemmas.declaration import Declaration
-from accordant.prove.options import VerifyOptions
 from accordant.verdict import Key, Proved, Report
 
 _NAME = re.compile(r"\w+")
@@ -102,15 +99,6 @@ def proved_claims(model: Model, cache: Cache | None) -> frozenset[str]:
 @lru_cache(maxsize=1)
 def _proved_key(model: Model) -> str:
     return key_of("proved claims", model.without_instances)
-
-
-def continuing(one: Compiled, options: VerifyOptions) -> VerifyOptions:
-    """Return the options for one spec. A quick run continues the last round with the same ones."""
-    if not isinstance(options.policy, Quick):
-        return options
-    chosen = (options.seed, options.only, options.search_seconds, options.skipped)
-    key = key_of(_key(one), chosen)
-    return replace(options, policy=QuickRound(options.cache, key, _claims(one)))
 
 
 def earlier_formulas(one: Compiled, cache: Cache | None) -> tuple[Term, ...]:

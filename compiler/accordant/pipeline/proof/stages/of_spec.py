@@ -61,7 +61,7 @@ def first_state(
     is_claimed = has_safety or any(action.assertions for action in model.actions)
     is_whole = is_claimed and selects_all(model, options.only)
     infer_seconds = infer_seconds if is_whole else 0.0
-    own = replace(options, cache=RunCache(options.cache, options.policy.failed_tasks))
+    own = replace(options, cache=RunCache(options.cache))
     if not is_whole:
         own = replace(own, skipped=options.skipped | {Stage.QUORUM_FACTS})
     return SpecState(

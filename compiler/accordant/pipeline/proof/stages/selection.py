@@ -1,56 +1,37 @@
 """Selecting the derived lemmas that the claims of a spec need.
 
-The first candidates suffice for most proofs. If a claim fails with them, the selection continues
-with the further ones in reserve; see `on_demand`.
+The small instance comes first: it finds a step that fails whichever candidates are assumed, or the
+candidates with which none does. The prover then gets these, and all others only if it needs them.
 """
 
 from collections.abc import Iterator, Mapping, Sequence, Set
-from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from functools import partial
 from typing import Final
 
 from msgspec import structs
 
-from accordant.deadline import Deadline, OutOfTime, time_left
+from accordant.deadline import Deadline, time_left
 from accordant.diagnostics import Span
 from accordant.frontend import Compiled, abstracted
-from accordant.heuristics import heuristic
-from accordant.inference.derived.candidate import Candidate, Kind
-from accordant.inference.derived.derivation import first_candidates, further, supporting
-from accordant.inference.derived.flow import Flow
-from accordant.inference.derived.lasting import lasting_outlines
-from accordant.inference.derived.late_calls import outlines_of_call
-from accordant.inference.derived.stating import declarations
+from accordant.inference.derived.candidate import Kind
 from accordant.model.claims import assertions_of, selects_all
 from accordant.model.system import Model, Property
-from accordant.model.term import FALSE, Term, symbols_of
-from accordant.modelcheck.novelty.search import NoveltySearch
+from accordant.model.term import Term, symbols_of
 from accordant.pipeline.proof.declarations import with_those_that_compile
-from accordant.pipeline.proof.loop_lemmas import of_loops
-from accordant.pipeline.proof.stages.failing_states import FailingStates
-from accordant.prove.findings import DerivedLemmas, Findings, Unsettled
+from accordant.pipeline.proof.stages.candidates import Candidates
+from accordant.prove.counterexample import Context, CounterexampleFinder
+from accordant.prove.findings import DerivedLemmas, Findings
 from accordant.prove.lemmas.declaration import Declaration
-from accordant.prove.lemmas.on_demand import Examine, OnDemand, Sample
-from accordant.prove.lemmas.spec_names import spec_words
+from accordant.prove.lemmas.in_instance import InInstance
 from accordant.prove.observer import NOBODY, Observer
 from accordant.prove.options import VerifyOptions
 from accordant.prove.quorums.facts import prove_facts, usable
-from accordant.stopwatch import timed
-from accordant.verdict import Obligation
+from accordant.verdict import Counterexample, Key, Obligation, ObligationResult, Refuted
+lazy from accordant.prove.lemmas.on_demand import OnDemand
 
 _SHARE: Final = 0.7
 """The share of the time that is left which a selection may take."""
-
-_DERIVATION: Final = 10.0
-"""The most work for reading candidate lemmas off the code."""
-
-_SAMPLING: Final = 0.1
-"""The work of the walks that test some candidates."""
-
-_WITHOUT_FAILING: Final = 0.5, 20.0
-"""The work for proofs that do without a failing invariant, in a hurried run and in another. Those
-of an earlier run are in the cache, and cost none."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -58,19 +39,19 @@ class Selected:
     """A `spec` with the `lemmas` in its model, and what else is `known` of the candidates.
 
     A lemma with a span in the model is not proved: it shows why the outline there fails.
-    `cut_short`: the time limit ended the selection, so further lemmas might have sufficed.
-    `spare` are the declarations of the likely candidates. `earlier` names those not derived.
+    `earlier` names the lemmas that are not derived.
     """
 
     spec: Compiled
     lemmas: tuple[Declaration, ...] = ()
     known: DerivedLemmas = field(default_factory=DerivedLemmas)
     suffice: bool = False
-    cut_short: bool = False
-    spare: tuple[Declaration, ...] = ()
     earlier: frozenset[str] = frozenset()
+    likely: tuple[Property, ...] = ()
+    """The reliable candidates that no step has broken and no proof needs."""
+    spare: tuple[Declaration, ...] = ()
+    """Their declarations, if inference may follow."""
     lasting: tuple[tuple[Term, ...], ...] = ()
-    """For the advice on a failed proof, which would have to analyse the code again."""
     is_too_large: bool = False
     """Whether the derivation has exceeded its limit on work."""
 
@@ -84,218 +65,238 @@ def select(
     optional: Sequence[str] = (),
     earlier: Sequence[Declaration] = (),
 ) -> Selected:
-    """Return the lemmas that the claims use. They are proved, unless they are postponed.
+    """Return the lemmas that the claims use, and the steps that fail in spite of all candidates.
 
     The `optional` invariants of the spec stay in its model only where no derived lemma will do.
     The `earlier` invariants, of another version of the spec, are candidates too. The facts among
     them must be proved; they are kept if any of these invariants is.
     """
-    deadline = Deadline(_SHARE * min(options.timeout, time_left()))
-    observer.progress(0, 1, "deriving lemmas from the code")
-    kept = tuple(claim for claim in one.model.properties if claim.name not in optional)
-    # The same object keeps what the searches have compiled of it.
-    required = structs.replace(one.model, properties=kept) if optional else one.model
-    try:
-        flow = Flow(required, deadline.after_work(_DERIVATION), options.cache)
-        found = first_candidates(flow)
-    except OutOfTime:
-        if deadline.remaining > 0:  # the work ran out, which more time would not change
-            return Selected(one, is_too_large=True)
-        unknown = Property("invariant", "the lemmas that were not derived", FALSE)
-        return Selected(one, known=DerivedLemmas(unsettled=Unsettled((unknown,))), cut_short=True)
-    findings = findings or Findings()
-    selector = _Selector(one, required, options, observer, findings, deadline)
-    offers = selector.offers_of(found, earlier)
-    if not offers.lemmas:
-        return Selected(one)
-    # A round has no work for failures that the further candidates may prevent.
-    is_preliminary = options.policy.is_rationed
-    selection = selector.select(offers, until_failure=is_preliminary)
-    if selection.failed:
-        doubtful = selection.dropped | (selection.assumed if is_preliminary else set())
-        more: list[Candidate] = []
-        with suppress(OutOfTime):
-            limit = deadline.after_work(_DERIVATION)
-            more += supporting(flow, limit, offers.candidates_named(doubtful))
-            more += further(flow, limit, of_loops(one))
-        if is_preliminary or not {*found}.issuperset(more):
-            first, ended = offers, selection
-            offers = selector.offers_of([*found, *more], earlier)
-            selection = selector.select(offers, {*offers.order} - {*first.order})
-            if ended.has_ended and not selection.has_ended and deadline.remaining <= 0:
-                # No step could be shown that satisfies hundreds of unsettled guesses.
-                return replace(selector.result(first, ended), cut_short=True)
-    chosen = selector.result(offers, selection)
-    with suppress(OutOfTime):
-        return replace(chosen, lasting=lasting_outlines(flow)) if selection.failed else chosen
-    return chosen
+    selector = _Selector(one, options, observer, findings or Findings(), optional, earlier)
+    selector.ask_instance()
+    return selector.result()
 
 
 class _Selector:
-    """The selections for the `required` claims of one spec. Each continues the one before."""
-
     def __init__(
         self,
         one: Compiled,
-        required: Model,
         options: VerifyOptions,
         observer: Observer,
         findings: Findings,
-        deadline: Deadline,
+        optional: Sequence[str],
+        earlier: Sequence[Declaration],
     ) -> None:
-        self._one = one
+        if any(action.name in options.only for action in one.model.actions):
+            options = replace(options, stops_at_bugs=False)  # a step of another one is no answer
         self._options = options
-        self._progress = observer.progress
-        self._findings = findings
-        self._deadline = deadline
+        self._observer = observer
+        self._end = Deadline(_SHARE * min(options.timeout, time_left()))
+        kept = tuple(claim for claim in one.model.properties if claim.name not in optional)
+        # The same object keeps what the searches have compiled of it.
+        required = structs.replace(one.model, properties=kept) if optional else one.model
         self._roots = _roots(required, options.only)
-        self._states = FailingStates(required, options, observer)
-        self._optional = [p.name for p in one.model.properties if p not in required.properties]
-        self._abstract = abstracted(one.protocol, one.model)
-        self._last: OnDemand | None = None
-        self._sample: Sample = lambda names: frozenset()
-        self._needed: dict[OnDemand, set[str]] = {}
-        self._examine: Examine = lambda obligation, assumed: None
+        self._own = {claim.name for claim in kept}
+        self._optional = [one.name for one in one.model.properties if one.name not in self._own]
+        self._spec, self._earlier = with_those_that_compile(one, [*earlier])
+        taken = {lemma.name for lemma in earlier}
+        self._facts = taken.intersection(fact.name for fact in self._spec.model.facts)
+        self._pool = Candidates(one, required, taken, options, self._end)
+        self._instance = self._first_instance(findings.suspects)
+        if optional:  # no step will call for the derived lemmas that are to replace these
+            self._instance.grow()
+        self._broken: dict[str, Span] = {}
+        self._steps: dict[Key, Counterexample] = {}
+        self._causes: dict[Key, str] = {}
 
-    def offers_of(self, found: Sequence[Candidate], earlier: Sequence[Declaration]) -> _Offers:
-        """Return some candidates and `earlier` invariants as lemmas of the spec."""
-        one = self._one
-        taken = spec_words(one.model, one.source.text) | {lemma.name for lemma in earlier}
-        written = declarations(one.model, found, taken, self._abstract)
-        if self._options.needs_texts:
-            written = {candidate: lemma for candidate, lemma in written.items() if lemma.text}
-        offers = _Offers(one, written, earlier)
-        offers.order += self._optional  # they come last, so that a derived lemma is preferred
-        return offers
+    # --- the instance -------------------------------------------------------------------------
 
-    def select(
-        self, offers: _Offers, reserve: Set[str] = frozenset(), *, until_failure: bool = False
-    ) -> OnDemand:
-        """Select with opaque payloads if that suffices, and otherwise in the spec's own model."""
-        if (abstract := self._abstraction(offers)) is not None:
-            selection = self._selection(abstract, offers, frozenset())
-            selection.ends_at_failure = self._options.policy.is_rationed
-            self._needed[selection] = self._run(selection, self._roots)
-            if selection.is_complete:
-                return selection
-        model = offers.spec.model
+    def _first_instance(self, suspects: Set[Key]) -> InInstance:
+        whole = self._spec.model
+        claims = tuple(claim for claim in whole.properties if claim.name in self._own)
+        model = whole if claims == whole.properties else structs.replace(whole, properties=claims)
+        facts = tuple(usable(whole, prove_facts(whole, self._options.cache)))
+        finder = CounterexampleFinder(Context(model, claims, facts))
+        others = (claim for claim in whole.properties if claim.name not in self._own)
+        return InInstance(finder, others, self._pool, suspects)
+
+    def ask_instance(self) -> None:
+        """Look for failing steps. A quick run needs one."""
+        self._observer.progress(0, 1, "looking for a step that breaks a claim")
+        self._instance.settle(self._roots, self._end, until_failure=self._options.ends_at_step)
+        self._show_steps()
+
+    @property
+    def _outlines(self) -> dict[str, Span]:
+        """The claims that outlines stand for."""
+        model = self._spec.model
+        spans = {outline.span for outline in model.outlines}
+        claims = (*model.properties, *assertions_of(model))
+        return {one.name: one.span for one in claims if one.span is not None and one.span in spans}
+
+    def _show_steps(self) -> None:
+        """Find the states for the failed obligations that are causes, and report the new ones.
+
+        An outline fails where its task continues, if a step has broken its precondition there.
+        """
+        instance, outlines = self._instance, self._outlines
+        needs_one = self._options.ends_at_step
+        if needs_one and instance.failed and instance.failing.isdisjoint(outlines):
+            instance.settle(
+                [n for n in outlines if n in self._roots], self._end, until_failure=True
+            )
+        failed = [*instance.failed.values()]
+        if needs_one:
+            failed = [one for one in failed if one.name in outlines][:1] or failed[:1]
+        for key in [
+            key for key in self._steps if key not in instance.failed and key[1] in self._roots
+        ]:
+            del self._steps[key]  # a later candidate may exclude it
+        for obligation in (one for one in failed if one.key not in self._steps):
+            causes = self._pool.preconditions(obligation) & instance.broken_by.keys()
+            if obligation.name in outlines and causes:
+                cause = instance.broken_by[min(causes)]
+                if self._show(cause):
+                    self._broken[cause.name] = outlines[obligation.name]
+                    self._causes[obligation.key] = cause.name
+            if obligation.key not in self._causes:
+                self._show(obligation)
+            if obligation.name in instance.blamed:
+                self._broken[obligation.name] = outlines[instance.blamed[obligation.name]]
+
+    def _show(self, obligation: Obligation) -> bool:
+        is_stated = obligation.name not in self._pool.named or self._pool.declared(obligation.name)
+        if obligation.key not in self._steps and is_stated:
+            if (found := self._instance.step(obligation)) is None:
+                return False
+            self._steps[obligation.key] = found
+            if obligation.name not in self._instance.candidates:
+                result = ObligationResult(obligation, Refuted(found), 0.0)
+                self._observer.step(self._instance.finder.context.model, result)
+        return obligation.key in self._steps
+
+    # --- the prover ---------------------------------------------------------------------------
+
+    @property
+    def _is_over(self) -> bool:
+        return (self._options.ends_at_step and bool(self._steps)) or self._end.remaining <= 0
+
+    def _prove(self) -> tuple[Compiled, OnDemand | None, set[str]]:
+        """Return the spec with the candidates of the last selection, that, and the needed ones."""
+        instance = self._instance
+        found: tuple[Compiled, OnDemand | None, set[str]] = self._spec, None, set()
+        offered = instance.candidates.keys() - instance.dropped
+        while not self._is_over:
+            known = len(instance.candidates)
+            spec = self._pool.stated(offered, self._earlier)
+            unstated = offered.difference(claim.name for claim in spec.model.properties)
+            instance.dropped |= unstated
+            for model, is_abstract in self._models(spec):
+                selection = self._selection(model, instance)
+                needed = self._run(selection, self._roots, is_trial=is_abstract)
+                if selection.is_complete:
+                    break
+            found = spec, selection, needed
+            self._show_steps()
+            if selection.has_ended and not selection.stuck and len(instance.candidates) == known:
+                break
+            while selection.stuck and instance.grow():
+                pass  # no step says which candidates may help
+            if len(instance.candidates) == known:
+                break
+            self.ask_instance()
+            offered = instance.candidates.keys() - instance.dropped
+        return found
+
+    def _models(self, spec: Compiled) -> Iterator[tuple[Model, bool]]:
+        """Yield the model with opaque payloads, without terms that read one; then the spec's."""
+        if (abstract := self._pool.abstract) is not None and not self._instance.failed:
+            compiled = {claim.name for claim in spec.protocol.properties} | self._own
+            plain = frozenset(abstract.symbols)
+            kept = tuple(
+                claim
+                for claim in spec.model.properties
+                if claim.name in compiled or symbols_of(claim.formula) <= plain
+            )
+            if found := abstracted(spec.protocol, structs.replace(spec.model, properties=kept)):
+                yield found, True
+        yield spec.model, False
+
+    def _selection(self, model: Model, instance: InInstance) -> OnDemand:
         facts = usable(model, prove_facts(model, self._options.cache))
+        # The optional invariants come last, so that a derived lemma is preferred.
+        order = [
+            *self._pool.named,
+            *(name for name in instance.candidates if name not in self._pool.named),
+        ]
+        there = {claim.name for claim in model.properties}
+        offered, optional = [name for name in order if name in there], {*self._optional}
+        return OnDemand(model, facts, offered, self._groups, self._options, instance, optional)
 
-        def examine(obligation: Obligation, assumed: Set[str]) -> Set[str] | None:
-            false = self._states.false_candidates(model, facts, obligation, assumed)
-            # Before there is a reserve, a candidate that is yet to be derived may exclude the step.
-            left = selection.reserve - selection.dropped
-            if reserve and false is not None and false.isdisjoint(left):
-                self._states.show(obligation)
-            return false
+    def _groups(self, obligation: Obligation) -> Iterator[Set[str]]:
+        """Yield the candidates for an obligation, the most reliable ones first."""
+        of_kind = self._pool.of_kind
+        yield of_kind[Kind.FACT].union(lemma.name for lemma in self._earlier)
+        yield of_kind[Kind.CARRIED] | self._pool.preconditions(obligation)
+        yield of_kind[Kind.CASES]
 
-        search = NoveltySearch(model, seed=self._options.seed)
+    def _run(self, selection: OnDemand, roots: Sequence[str], *, is_trial: bool) -> set[str]:
+        advance = partial(self._observer.progress, 0, 1)
+        return selection.select(roots, self._end, advance, is_trial=is_trial)
 
-        def sample(names: Set[str]) -> Set[str]:
-            with timed("samples"), heuristic("the sampling of derived lemmas"):
-                return search.false_in_walks(names, _SAMPLING)
-            return frozenset()
-
-        self._sample = sample
-        selection = self._selection(model, offers, reserve)
-        selection.ends_at_failure = until_failure
-        if self._last is not None:
-            selection.resume(self._last)
-        self._last = selection
-        self._examine = examine
-        self._needed[selection] = self._run(selection, self._roots)
-        return selection
-
-    def _run(self, selection: OnDemand, roots: Sequence[str]) -> set[str]:
-        advance = partial(self._progress, 0, 1)
-        return selection.select(roots, self._deadline, advance, self._examine, self._sample)
-
-    def _abstraction(self, offers: _Offers) -> Model | None:
-        """Return the model with opaque payloads, without the terms that read a payload."""
-        if self._abstract is None:
-            return None
-        spec = offers.spec
-        plain = frozenset(self._abstract.symbols)
-        terms = {lemma.name for lemma in offers.lemmas if lemma.term}
-        kept = tuple(
-            claim
-            for claim in spec.model.properties
-            if claim.name not in terms or symbols_of(claim.formula) <= plain
-        )
-        return abstracted(spec.protocol, structs.replace(spec.model, properties=kept))
-
-    def _selection(
-        self, model: Model, offers: _Offers, reserve: Set[str], optional: Sequence[str] = ()
-    ) -> OnDemand:
-        facts = usable(model, prove_facts(model, self._options.cache))
-        return OnDemand(
-            model,
-            facts,
-            [*optional, *offers.order],
-            offers.groups,
-            self._options,
-            self._findings,
-            offers.restated,
-            reserve,
-        )
-
-    def _without_failing(self, offers: _Offers, selection: OnDemand) -> set[str]:
+    def _without_failing(self, model: Model, selection: OnDemand) -> set[str]:
         """Return the lemmas that prove claims without the failing invariants that block them.
 
         An unsat core prefers what is written, so a further invariant could displace such a proof.
         """
-        model, failing = offers.spec.model, selection.failing
+        instance = self._instance
         safety = {claim.name for claim in model.properties if claim.kind == "safety"}
         if not (blocked := [name for name in selection.blocked(self._roots) if name in safety]):
             return set()
-        stated = (claim.name for claim in model.properties if claim.name in self._roots)
-        optional = [name for name in stated if name not in failing]
-        again = self._selection(model, offers, frozenset(), optional)
-        again.resume(selection)
-        again.dropped |= selection.dropped | selection.blamed.keys() | failing
-        work = _WITHOUT_FAILING[0 if self._options.policy.is_hurried else 1]
-        proved = again.select(blocked, self._deadline.after_work(work), lambda activity: None)
-        has_helped = not again.failing and not proved.isdisjoint(blocked)
-        return proved.intersection(offers.order) if has_helped else set()
+        without = instance.without_failing(self._own.difference(blocked))
+        again = self._selection(model, without)
+        proved = again.select(blocked, self._end, is_trial=True)
+        return proved - self._own if again.is_complete else set()
 
-    def result(self, offers: _Offers, selection: OnDemand) -> Selected:
-        """Return the spec with the lemmas that the last selection needs."""
-        own = self._one.model
-        needed = self._needed[selection]
-        for obligation in selection.failed:
-            self._states.show(obligation)
-        self._options.policy.leave_open(selection.open_labels(self._roots))
-        broken = _broken_outlines(own, selection, offers)
-        if broken:  # so that only those of their obligations are reported which no lemma proves
-            selection.require(broken.keys())
-            needed = self._run(selection, [*broken, *self._roots]) | broken.keys()
-        spans = {outline.waiting: outline.span for outline in own.outlines}
-        broken |= {name: spans[claim] for name, claim in selection.blamed.items()}
-        proved = self._without_failing(offers, selection)
-        needed |= proved
-        if not needed.isdisjoint(offers.earlier):
-            needed |= offers.facts
-        properties = offers.spec.model.properties
-        likely = offers.of_kind[Kind.FACT] - needed - selection.dropped
-        live = {*offers.order} - needed - selection.dropped - selection.blamed.keys()
-        unsettled = Unsettled(
-            tuple(claim for claim in properties if claim.name in live - selection.reserve),
-            frozenset(obligation.key for obligation in selection.failed),
+    # --- the result ---------------------------------------------------------------------------
+
+    def result(self) -> Selected:
+        """Have the prover select, unless the run is over; return the spec with its lemmas."""
+        instance, pool = self._instance, self._pool
+        spec, selection, needed = self._prove()
+        if self._options.ends_at_step and self._steps:
+            spec, needed = self._spec, set()
+        elif selection is not None and instance.failed:
+            needed |= self._without_failing(spec.model, selection)
+        needed |= self._broken.keys()
+        if not needed.isdisjoint(lemma.name for lemma in self._earlier):
+            needed |= self._facts
+        if not self._broken.keys() <= {claim.name for claim in spec.model.properties}:
+            spec = pool.stated(needed, self._earlier)
+        derived = [*filter(None, (pool.declared(name) for name in pool.named if name in needed))]
+        earlier = [lemma for lemma in self._earlier if lemma.name in needed]
+        kept = needed.intersection(self._optional).union(one.name for one in (*derived, *earlier))
+        suffice = selection is not None and selection.is_complete
+        likely = (
+            {}
+            if suffice
+            else {
+                name: Property("invariant", name, one.formula)
+                for name, one in pool.named.items()
+                if one.kind is Kind.FACT and name not in needed and name not in instance.dropped
+            }
         )
-        known = DerivedLemmas(
-            postponed=frozenset(selection.postponed - proved),
-            likely=tuple(claim for claim in properties if claim.name in likely - selection.reserve),
-            unsettled=None if selection.has_ended else unsettled,
-            steps=self._states.steps_in(offers.spec.model),
-        )
+        has_ended = selection is not None and selection.has_ended
+        is_late = self._end.remaining <= 0 and not has_ended
         return Selected(
-            _without(offers.spec, {*offers.order, *offers.facts} - needed, broken),
-            tuple(lemma for lemma in offers.lemmas if lemma.name in needed),
-            known,
-            selection.is_complete,
-            cut_short=not selection.has_ended and self._deadline.remaining <= 0,
-            spare=tuple(lemma for lemma in offers.lemmas if lemma.name in likely),
-            earlier=frozenset(needed & (offers.earlier | offers.facts)),
+            _without(spec, {*instance.candidates, *self._facts} - kept, self._broken),
+            (*derived, *earlier),
+            DerivedLemmas(steps=self._steps, causes=self._causes, is_settled=not is_late),
+            suffice,
+            frozenset(lemma.name for lemma in earlier),
+            (*likely.values(),),
+            () if self._options.is_quick else (*filter(None, map(pool.declared, likely)),),
+            pool.lasting() if instance.failed else (),
+            pool.is_too_large,
         )
 
 
@@ -314,21 +315,6 @@ def _without(spec: Compiled, unused: Set[str], spans: Mapping[str, Span]) -> Com
     return replace(spec, protocol=protocol, model=model)
 
 
-def _broken_outlines(model: Model, selection: OnDemand, offers: _Offers) -> dict[str, Span]:
-    """Return the dropped preconditions of outlines that have failed, each with its outline's span.
-
-    The outline fails where its task continues. The cause is the step that breaks the precondition.
-    """
-    spans = {claim.name: claim.span for claim in (*model.properties, *assertions_of(model))}
-    outlines = {outline.span for outline in model.outlines}
-    return {
-        name: span
-        for obligation in selection.failed
-        if (span := spans.get(obligation.name)) is not None and span in outlines
-        for name in offers.preconditions(obligation) & selection.dropped
-    }
-
-
 def _roots(model: Model, only: Sequence[str]) -> list[str]:
     """Return the names of the claims that are to be proved, first those that others build on."""
     properties = sorted(model.properties, key=lambda claim: claim.kind == "safety")
@@ -337,51 +323,3 @@ def _roots(model: Model, only: Sequence[str]) -> list[str]:
     if selects_all(model, only) or any(action.name in only for action in model.actions):
         return names
     return [name for name in names if name in only]
-
-
-class _Offers:
-    """The `spec` with `lemmas` for some candidates, and which of them an obligation is offered.
-
-    `order` has their names, without the `facts` about quorums. `earlier` are those not derived.
-    """
-
-    def __init__(
-        self,
-        one: Compiled,
-        written: Mapping[Candidate, Declaration],
-        earlier: Sequence[Declaration],
-    ) -> None:
-        every = [*dict.fromkeys((*written.values(), *earlier))]
-        self.spec, self.lemmas = with_those_that_compile(one, every)
-        compiled = [lemma.name for lemma in self.lemmas]
-        self.facts = {fact.name for fact in self.spec.model.facts}.intersection(compiled)
-        self.earlier = {lemma.name for lemma in earlier}.intersection(compiled) - self.facts
-        self.order = [name for name in compiled if name not in self.facts]
-        usable = {*self.order}
-        self._names = {c: lemma.name for c, lemma in written.items() if lemma.name in usable}
-        self.restated: dict[str, list[str]] = {}
-        self.of_kind: dict[Kind, set[str]] = {kind: set() for kind in Kind}
-        self._before: dict[tuple[str, str], set[str]] = {}
-        for candidate, name in self._names.items():
-            outlines = outlines_of_call(self.spec.model, candidate)
-            self.restated[name] = [outline.waiting for outline in outlines if outline.waiting]
-            self.of_kind[candidate.kind].add(name)
-            if candidate.kind is Kind.PRECONDITION:
-                goal = candidate.goal
-                claim = goal if isinstance(goal, str) else self._names.get(goal, "")
-                self._before.setdefault((claim, candidate.action), set()).add(name)
-
-    def candidates_named(self, names: Set[str]) -> list[Candidate]:
-        """Return the candidates whose declarations have some names."""
-        return [candidate for candidate, name in self._names.items() if name in names]
-
-    def groups(self, obligation: Obligation) -> Iterator[Set[str]]:
-        """Yield the candidates for an obligation, the most reliable ones first."""
-        yield self.of_kind[Kind.FACT] | self.earlier
-        yield self.of_kind[Kind.CARRIED] | self.preconditions(obligation)
-        yield self.of_kind[Kind.CASES]
-
-    def preconditions(self, obligation: Obligation) -> set[str]:
-        """Return the weakest preconditions of an obligation's claim at its step."""
-        action = "" if obligation.action is None else obligation.action.name
-        return self._before.get((obligation.name, action), set())

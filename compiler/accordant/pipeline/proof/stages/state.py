@@ -119,7 +119,7 @@ class SpecState(ProofState):
     @property
     def is_full(self) -> bool:
         """Whether this is no quick run."""
-        return self.options.policy.has_slow_stages
+        return not self.options.is_quick
 
     @cached_property
     def end(self) -> Deadline:

@@ -8,9 +8,9 @@ from accordant.model.claims import selects_all
 from accordant.options.stages import Stage
 from accordant.pipeline.proof.declarations import DERIVED, compiled_with, keep, remembered, terms_of
 from accordant.pipeline.proof.extended_proof import decide_with_derived, is_proved, try_with_derived
+from accordant.pipeline.proof.induction import Until
 from accordant.pipeline.proof.stages import guesses, last_run
 from accordant.pipeline.proof.stages.state import SpecState
-from accordant.prove.effort.policy import Until
 from accordant.prove.lemmas.declaration import Declaration
 from accordant.verdict import Report
 lazy from accordant.pipeline.proof.stages.selection import select
@@ -31,14 +31,12 @@ def written_proof(state: SpecState) -> None:
     if one.model.outlines and not lemmas:
         return
     spec = compiled_with(one, lemmas)
-    until = Until.FAILURE if lemmas else options.policy.written_proof_until
-    if until is Until.OPEN and Stage.DERIVED in options.skipped:
-        until = Until.HARD  # nothing follows that could prove what the first attempts leave open
+    until = Until.FAILURE if lemmas else Until.STEP if options.ends_at_step else Until.HARD
     found = try_with_derived(spec, lemmas, options, state.reporting, state.findings, until)
     if isinstance(found, Report):
         _conclude(state, found, lemmas, is_inferred=False)
-    elif found.step is not None:
-        state.findings.suspects |= {found.step.obligation.key}
+    elif found.failing is not None:
+        state.findings.suspects |= {found.failing}
 
 
 def derived_lemmas(state: SpecState) -> None:
@@ -68,9 +66,9 @@ def verdicts(state: SpecState) -> None:
     known = structs.replace(
         report.inferred,
         derived=tuple(name for name in report.inferred.names if name not in chosen.earlier),
-        likely=chosen.known.likely,
+        likely=chosen.likely,
         spare=tuple((lemma.name, lemma.text) for lemma in chosen.spare),
-        cut_short=chosen.cut_short,
+        cut_short=not chosen.known.is_settled,
         lasting=chosen.lasting,
         terms=terms_of((*chosen.lemmas, *chosen.spare)),
     )

@@ -13,8 +13,10 @@ from accordant.finite.structure import Structure, Value
 from accordant.model.system import Model
 from accordant.model.term import INT, Sort
 from accordant.modelcheck.bmc.sat import Literal
-from accordant.modelcheck.bmc.symbolic import Cell, SymbolicGrounder
+from accordant.modelcheck.instances.lengths import longest
 from accordant.modelcheck.instances.scope import Scope
+from accordant.modelcheck.small_instance.instance import Instance
+from accordant.modelcheck.small_instance.values import Cell
 
 
 def initial_states(
@@ -28,26 +30,30 @@ def initial_states(
     `carriers` name the elements, and hold all integers that the constants may have. Without them
     an integer leaves the scope's range where the axioms require that.
     """
-    ground = SymbolicGrounder(model, scope, lambda: deadline)
+    instance = Instance(model, scope, longest(model), deadline)
+    circuit, values, rng = instance.circuit, instance.values, Random(0)
     if carriers is not None:
-        ground.carriers = with_ranges(model, {**ground.carriers, **carriers})
-    circuit, rng = ground.circuit, Random(0)
+        values.carriers = with_ranges(model, {**values.carriers, **carriers})
 
     def has(sort: Sort, cell: Cell, value: Value) -> Literal:
-        return ground.same(sort, cell, ground.constant(sort, value))
+        return values.equal(sort, cell, values.constant(sort, value))
 
-    cells: list[tuple[Sort, Cell]] = [(INT, node) for node in ground.unknowns]
-    for symbol in (symbol for symbol in constants(model) if symbol.result != INT):
-        cells += [(symbol.result, cell) for cell in ground.free_cells(symbol).values()]
+    unknowns = instance.constants.drawn.unknowns
+    cells = [(INT, node) for node in unknowns]
+    cells += (
+        one for s in constants(model) for one in instance.constants.columns(s) if one[0] != INT
+    )
     if carriers is not None:
-        for node in ground.unknowns:
-            values = ground.carriers[ground.collections.lengths.get(node, INT)]
-            allowed = range(values.longest + 1) if isinstance(values, Lists) else values
-            circuit.require([[has(INT, node, value) for value in allowed]])
+        circuit.require(
+            [has(INT, node, value) for value in values.carriers[INT]] for node in unknowns
+        )
+        for sort, cell in cells:
+            if isinstance(lists := values.carriers[sort], Lists):
+                circuit.require([[circuit.at_most(cell.length, circuit.number(lists.longest))]])
         for symbol in model.clocks.starts if model.clocks else ():  # the caller varies these
-            circuit.require([has(INT, cell, 0)] for cell in ground.free_cells(symbol).values())
+            circuit.require([has(INT, cell, 0)] for cell in instance.constants.cells(symbol))
     while circuit.solve([], deadline):
-        soft = [has(sort, cell, rng.choice(ground.carriers[sort])) for sort, cell in cells]
+        soft = [has(sort, cell, rng.choice(values.carriers[sort])) for sort, cell in cells]
         circuit.prefer([], rng.sample(soft, len(soft)), deadline)
-        yield ground.solution()
-        circuit.require([[-has(sort, cell, ground.element(sort, cell)) for sort, cell in cells]])
+        yield instance.solution(instance.initial)
+        circuit.require([[-has(sort, cell, values.solved(sort, cell)) for sort, cell in cells]])

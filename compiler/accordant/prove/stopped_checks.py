@@ -5,12 +5,18 @@ from typing import Final
 from msgspec.structs import replace
 
 from accordant.deadline import time_left
+from accordant.prove.options import VerifyOptions
 from accordant.searches import LATE, MORE_TIME, RAISE_LIMITS
 from accordant.verdict import Cause, Unknown
 
 AFTER_FIRST_LOOK: Final = "stopped after a first look"
 LONG_LOOK: Final = "--search", "60"
 """The options with which a claim is model checked at length, although its proof fails."""
+
+
+def stopped[Verdict](verdict: Verdict, name: str, options: VerifyOptions) -> Verdict | Unknown:
+    """Return the verdict on a check of instances, which says if a quick run has stopped it."""
+    return cut_short(verdict, name, "stopped by --quick") if options.is_quick else verdict
 
 
 def cut_short[Verdict](verdict: Verdict, name: str, why: str) -> Verdict | Unknown:
@@ -21,11 +27,11 @@ def cut_short[Verdict](verdict: Verdict, name: str, why: str) -> Verdict | Unkno
     """
     if not (isinstance(verdict, Unknown) and verdict.cause is Cause.TIME):
         return verdict
-    stopped = replace(with_usual_limits(verdict, name), smaller=())
+    late = replace(with_usual_limits(verdict, name), smaller=())
     if time_left() <= 0:
-        return stopped
-    reason = stopped.reason.replace(LATE, why, 1).removesuffix(RAISE_LIMITS)
-    return replace(stopped, reason=reason, cause=Cause.STOPPED_EARLY)
+        return late
+    reason = late.reason.replace(LATE, why, 1).removesuffix(RAISE_LIMITS)
+    return replace(late, reason=reason, cause=Cause.STOPPED_EARLY)
 
 
 def after_failed_step[Verdict](verdict: Verdict) -> Verdict | Unknown:

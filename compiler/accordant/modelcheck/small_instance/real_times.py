@@ -15,11 +15,11 @@ from accordant.model.sorts import SetSort
 from accordant.model.system import Action, Model
 from accordant.model.term import BOOL, INT, Apply, Symbol, Var, equal, exists
 from accordant.modelcheck.bmc.sat import Literal
-from accordant.modelcheck.bmc.symbolic import SymbolicGrounder, plain
-from accordant.modelcheck.bmc.symbolic_clocks import round_clocks
-from accordant.modelcheck.bmc.symbolic_unrolling import SymbolicUnrolling, broken
 from accordant.modelcheck.instances.scope import Scope
 from accordant.modelcheck.replay import replay, violations
+from accordant.modelcheck.small_instance.round_times import round_clocks
+from accordant.modelcheck.small_instance.states import State
+from accordant.modelcheck.small_instance.unrolling import Unrolling, moves_of
 from accordant.verdict import Step, Trace
 
 _WORK, _ROUNDING_WORK = 10.0, 2.0
@@ -41,26 +41,28 @@ def with_real_times(
     scope = Scope(tuple(dict((*sets, *scope.sizes)).items()), scope.parameters)
     deadline, priority = allowance(_WORK), HandlerPriority(model)
     try:
-        unrolling = SymbolicUnrolling(model, scope, True, deadline)
-        circuit = unrolling.circuit
+        unrolling = Unrolling(model, scope, deadline)
+        circuit, instance = unrolling.circuit, unrolling.instance
         layers = unrolling.follow(refused(priority.earlier[a.name], a, False) for a in actions)
-        kept = [broken(unrolling, layers, claim), *(one.active for one in layers)]
+        kept = [unrolling.broken(layers, claim), *(one.active for one in layers)]
         fixed = [symbol for symbol in constants(model) if symbol.kind != "start"]
-        kept += _holding(unrolling.first, fixed, None, states[0], values=True)
+        kept += _holding(instance.initial, fixed, None, states[0], values=True)
         for layer, action, pair in zip(layers, actions, pairwise(states), strict=False):
             kept += _holding(layer.after, [u.symbol for u in action.updates], *pair)
         if not circuit.solve(kept, deadline):
             return None
     except OutOfTime:
         return None
-    unrolling.deadline = Deadline(None)
+    instance.deadline = Deadline(None)
+    moves = moves_of(layers)
     with suppress(OutOfTime):
         deadline = allowance(_ROUNDING_WORK)
-        round_clocks(unrolling, layers, kept, deadline)
-        circuit.shrink(kept, [n for layer in layers for n in layer.unknowns()], deadline)
-    solved = (step for layer in layers if (step := layer.step()))
+        round_clocks(instance.initial, moves, kept, deadline)
+        circuit.prefer(kept, [-flag for move in moves for flag in move.drawn.flags], deadline)
+        circuit.shrink(kept, [n for move in moves for n in move.drawn.unknowns], deadline)
+    solved = (move.step() for move in moves)
     steps = [Step(action, step.arguments) for action, step in zip(actions, solved, strict=True)]
-    trace = replay(model, unrolling.first.solution(), steps)
+    trace = replay(model, instance.solution(instance.initial), steps)
     if trace is None or claim not in violations(model, trace):
         return None
     taken = zip(trace.states, trace.steps, strict=False)
@@ -68,7 +70,7 @@ def with_real_times(
 
 
 def _holding(
-    ground: SymbolicGrounder,
+    reached: State,
     symbols: Sequence[Symbol],
     before: Structure | None,
     after: Structure,
@@ -78,7 +80,8 @@ def _holding(
 
     With `values`, also in those of integers.
     """
-    composite = {d.sort for d in ground.model.sorts if d.composite}
+    cells = reached.instance.values
+    composite = {d.sort for d in reached.instance.model.sorts if d.composite}
 
     def rows(state: Structure | None, symbol: Symbol) -> set[Row]:
         if state is None:
@@ -89,7 +92,7 @@ def _holding(
     for symbol in symbols:
         sorts = (*symbol.arguments, *(symbol.result,) * (symbol.result != BOOL))
         row = [Var(f"column {number}", sort) for number, sort in enumerate(sorts)]
-        free = [v for v in row if v.sort in composite or v.sort in ground.computed]
+        free = [v for v in row if v.sort in composite or v.sort in cells.computed]
         if values and symbol.result == INT:
             free.remove(row[-1])
         if symbol.result == BOOL:
@@ -99,9 +102,7 @@ def _holding(
         else:
             formula = equal(Apply(symbol, tuple(row[:-1])), row[-1])
         for new in sorted(rows(after, symbol) - rows(before, symbol), key=str):
-            for variable, value in zip(row, new, strict=True):
-                if variable.sort == BOOL:
-                    ground.bind(variable, int(value is True))
-                elif variable not in free:
-                    ground.bind(variable, plain(ground.constant(variable.sort, value)))
-            yield ground.closed(formula)
+            given = zip(row, new, strict=True)
+            yield reached.holds(
+                formula, {v: cells.constant(v.sort, x) for v, x in given if v not in free}
+            )

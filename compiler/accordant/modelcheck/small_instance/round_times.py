@@ -7,27 +7,30 @@ from accordant.deadline import Deadline
 from accordant.model.clocks import NANOSECONDS
 from accordant.modelcheck.bmc.sat import Literal
 from accordant.modelcheck.bmc.smt import IntegerCircuit, Node
-from accordant.modelcheck.bmc.symbolic_collections import plain
-from accordant.modelcheck.bmc.symbolic_unrolling import Layer, SymbolicUnrolling
+from accordant.modelcheck.small_instance.states import State
+from accordant.modelcheck.small_instance.tables import AnyState
+from accordant.modelcheck.small_instance.unrolling import Move
 
 _ROUND: Final = (1000, 100, 10, 1)
 """Milliseconds of which a value should be a multiple, best first."""
 
 
 def round_clocks(
-    unrolling: SymbolicUnrolling, layers: Iterable[Layer], kept: list[Literal], deadline: Deadline
+    first: State, moves: Iterable[Move], kept: list[Literal], deadline: Deadline
 ) -> None:
-    """Add to `kept`, which fixes the actions of the layers, round and small clocks and ticks.
+    """Add to `kept`, which fixes the moves from a first state, round and small clocks and ticks.
 
     The circuit's last solution stays one of `kept`, even if this raises `OutOfTime`.
     """
-    first, circuit = unrolling.first, unrolling.circuit
-    layout = first.model.clocks
-    if layout is None:
+    instance, circuit = first.instance, first.instance.circuit
+    if (layout := instance.model.clocks) is None:
         return
-    symbols = (*layout.starts, *(layout.clocks if first.is_arbitrary else ()))
-    clocks = [plain(cell) for symbol in symbols for cell in first.free_cells(symbol).values()]
-    ticks = [amount for layer in layers if (amount := layer.tick()) is not None]
+    clocks = [cell for symbol in layout.starts for cell in instance.constants.cells(symbol)]
+    if isinstance(first, AnyState):
+        clocks += (
+            c for symbol in layout.clocks if symbol in first.tables for c in first.cells(symbol)
+        )
+    ticks = [amount for move in moves if (amount := move.tick) is not None]
     values = [*((clock, layout.units) for clock in clocks), *((a, NANOSECONDS) for a in ticks)]
     circuit.prefer(kept, [circuit.equal(clock, circuit.number(0)) for clock in clocks], deadline)
     whole = [_multiple(circuit, node, unit)[1] for node, unit in values]

@@ -7,7 +7,7 @@ needs. An execution is given as few steps, and as small integers, as a fixed amo
 and is replayed in the evaluator.
 
 A depth counts single steps where Z3 solves the formula. For the SAT solver it counts rounds (see
-`symbolic_unrolling`), which reports call layers.
+`unrolling`), which reports call layers.
 
 Needed by `LARGE_AMOUNT` in benchmarks/ablation/mutants.py.
 """
@@ -24,15 +24,15 @@ from accordant.finite.domains.integers import has_computed_values
 from accordant.model.sorts import IntegerSort
 from accordant.model.system import Model
 from accordant.modelcheck.bmc.sat import Literal
-from accordant.modelcheck.bmc.symbolic_clocks import round_clocks
-from accordant.modelcheck.bmc.symbolic_unrolling import (
-    Layer,
-    SymbolicUnrolling,
-    broken,
-    with_free_parameters,
-)
 from accordant.modelcheck.instances.scope import Scope
 from accordant.modelcheck.replay import ReplayError, replay, violations
+from accordant.modelcheck.small_instance.round_times import round_clocks
+from accordant.modelcheck.small_instance.unrolling import (
+    Layer,
+    Unrolling,
+    moves_of,
+    with_free_parameters,
+)
 from accordant.verdict import Reachable, Trace
 
 _STEPS_AHEAD, _ROUNDS_AHEAD = 3, 1
@@ -44,7 +44,7 @@ _SIMPLER_WORK: Final = 3.0
 _LEAST_WORK: Final = 0.5
 """The work for the fewest steps of all executions, after the deadline."""
 
-_COUNTED: Final = {"lists": "elements", "maps": "integer or list keys", "ranges": "integers"}
+_COUNTED: Final = {"lists": "elements", "maps": "entries", "ranges": "integers"}
 
 
 class BeyondLimits(OutOfTime):
@@ -65,7 +65,7 @@ class SymbolicSearch:
         self._ranks: dict[Scope, int] = {}
         for scope, rank in ranks.items():
             self._ranks.setdefault(with_free_parameters(model, scope), rank)
-        self._unrollings: dict[Scope, SymbolicUnrolling] = {}
+        self._unrollings: dict[Scope, Unrolling] = {}
         self._clear: dict[str | None, dict[Scope, int]] = {}  # depths without a violation
 
     def violation(self, name: str | None, deadline: Deadline) -> Reachable | None:
@@ -77,7 +77,7 @@ class SymbolicSearch:
         def attempt(scope: Scope, depth: int, limit: Deadline) -> bool:
             unrolling = self._open(scope, limit)
             return unrolling.circuit.solve(
-                [broken(unrolling, self._steps(unrolling, depth), name)], limit
+                [unrolling.broken(self._steps(unrolling, depth), name)], limit
             )
 
         found = _deepen(self._turns(), attempt, self._clear.setdefault(name, {}), deadline, 2)
@@ -94,7 +94,7 @@ class SymbolicSearch:
                 wanted = (x for one in layers for n, x in one.fires.items() if n in missing)
                 if not circuit.solve([circuit.disjunction(wanted)], limit):
                     break
-                missing.difference_update(s.action.name for one in layers if (s := one.step()))
+                missing.difference_update(move.action.name for move in moves_of(layers))
             return False
 
         turns = (turn for turn in self._turns() if turn[1])
@@ -108,7 +108,7 @@ class SymbolicSearch:
         """
         unrolling = self._open(with_free_parameters(self._model, scope), deadline)
         found = unrolling.circuit.solve([], deadline)
-        if not found and unrolling.circuit.limits:
+        if not found and unrolling.instance.values.bounds:
             raise BeyondLimits(self._values([unrolling]))
         return found
 
@@ -129,9 +129,11 @@ class SymbolicSearch:
         )
         return f"executions of {'; '.join(parts)} ({note})" if parts else ""
 
-    def _values(self, unrollings: Iterable[SymbolicUnrolling]) -> str:
+    def _values(self, unrollings: Iterable[Unrolling]) -> str:
         """Return in words which integers, lists and maps some unrollings cover, if any."""
-        limits = {what: size for one in unrollings for what, size in one.circuit.limits.items()}
+        limits = {
+            what: size for one in unrollings for what, size in one.instance.values.bounds.items()
+        }
         texts = (f"{what} of up to {n} {_COUNTED[what]}" for what, n in sorted(limits.items()))
         return ", ".join(("any integers", *texts)) if not self._in_rounds else ""
 
@@ -147,13 +149,13 @@ class SymbolicSearch:
                 ):
                     yield scope, depth
 
-    def _open(self, scope: Scope, deadline: Deadline) -> SymbolicUnrolling:
+    def _open(self, scope: Scope, deadline: Deadline) -> Unrolling:
         if scope not in self._unrollings:
-            self._unrollings[scope] = SymbolicUnrolling(self._model, scope, True, deadline)
-        self._unrollings[scope].deadline = deadline
+            self._unrollings[scope] = Unrolling(self._model, scope, deadline)
+        self._unrollings[scope].instance.deadline = deadline
         return self._unrollings[scope]
 
-    def _steps(self, unrolling: SymbolicUnrolling, depth: int) -> list[Layer]:
+    def _steps(self, unrolling: Unrolling, depth: int) -> list[Layer]:
         if self._in_rounds:
             return unrolling.rounds(depth)
         return [unrolling.layer(number) for number in range(depth)]
@@ -170,27 +172,27 @@ class SymbolicSearch:
         circuit, in_rounds = unrolling.circuit, self._in_rounds
         within: str | None = None
         layers = self._steps(unrolling, depth)
-        limit = unrolling.deadline = allowance(_SIMPLER_WORK)
+        limit = unrolling.instance.deadline = allowance(_SIMPLER_WORK)
         with suppress(OutOfTime):
-            while (fewer := sum(one.step() is not None for one in layers) - 1) > clear:
+            while (fewer := len(moves_of(layers)) - 1) > clear:
                 steps = layers if in_rounds else [unrolling.layer(i) for i in range(fewer)]
                 too_many = circuit.more_than(fewer, (one.active for one in steps))
-                if circuit.solve([broken(unrolling, steps, name), -too_many], limit):
+                if circuit.solve([unrolling.broken(steps, name), -too_many], limit):
                     layers = steps
                 elif in_rounds and fewer > depth:
                     within = f"no execution of up to {depth} layers has fewer steps"
                     in_rounds = False
                     work = min(_SIMPLER_WORK, max(_LEAST_WORK, deadline.work_left))
-                    limit = unrolling.deadline = allowance(work)
+                    limit = unrolling.instance.deadline = allowance(work)
                 else:
                     break
             within = "no execution has fewer steps"
-        unrolling.deadline = Deadline(None)  # the formula is grounded already
-        return self._finished(unrolling, layers, [broken(unrolling, layers, name)], name, within)
+        unrolling.instance.deadline = Deadline(None)  # the formula is grounded already
+        return self._finished(unrolling, layers, [unrolling.broken(layers, name)], name, within)
 
     def _finished(
         self,
-        unrolling: SymbolicUnrolling,
+        unrolling: Unrolling,
         layers: Sequence[Layer],
         kept: list[Literal],
         name: str | None,
@@ -202,27 +204,28 @@ class SymbolicSearch:
         """
         within = within or "shorter ones may exist" + " (out of time)" * (time_left() <= 0)
         circuit, model = unrolling.circuit, self._model
-        unrolling.deadline = Deadline(None)
+        unrolling.instance.deadline = Deadline(None)
         for layer in layers:
-            step = layer.step()
-            kept.append(-layer.active if step is None else layer.fires[step.action.name])
-        unknowns = [*unrolling.first.unknowns, *(n for layer in layers for n in layer.unknowns())]
+            kept.append(
+                -layer.active if layer.move is None else layer.fires[layer.move.action.name]
+            )
+        instance, moves = unrolling.instance, moves_of(layers)
+        drawn = [instance.constants.drawn, *(move.drawn for move in moves)]
         with suppress(OutOfTime):
-            round_clocks(unrolling, layers, kept, allowance(_SIMPLER_WORK))
+            round_clocks(instance.initial, moves, kept, allowance(_SIMPLER_WORK))
         with suppress(OutOfTime):
+            flags = [-flag for some in drawn for flag in some.flags]
+            circuit.prefer(kept, flags, allowance(_SIMPLER_WORK))
+        with suppress(OutOfTime):
+            unknowns = (node for some in drawn for node in some.unknowns)
             circuit.shrink(kept, unknowns, allowance(_SIMPLER_WORK))
-        if self._in_rounds:
-            soft = [literal for layer in layers for literal in layer.first_elements()]
-            with suppress(OutOfTime):
-                circuit.prefer(kept, soft, allowance(_SIMPLER_WORK))
-        start = unrolling.first.solution()
-        trace = replay(model, start, [step for layer in layers if (step := layer.step())])
+        trace = replay(model, instance.solution(instance.initial), [move.step() for move in moves])
         names = [] if trace is None else [n for n in violations(model, trace) if name in (None, n)]
         if trace is None or not names:
             raise ReplayError("an execution that the solver found does not replay")
-        bounds = filter(None, (unrolling.scope.describe(model), self._values([unrolling])))
+        bounds = filter(None, (unrolling.instance.scope.describe(model), self._values([unrolling])))
         words = f"with {' and '.join(bounds)}, {within}"
-        return self._reachable(min(names), unrolling.scope, trace, words)
+        return self._reachable(min(names), unrolling.instance.scope, trace, words)
 
     def _reachable(self, name: str, scope: Scope, trace: Trace, words: str) -> Reachable:
         values: dict[str, int] = dict(scope.parameters)
