@@ -2,13 +2,14 @@
 
 import gc
 import os
+from collections.abc import Iterator
 from contextlib import suppress
 from importlib import import_module
 from pathlib import Path
 from typing import Any
 
 import pytest
-from accordant import heuristics
+from accordant import heuristics, library
 from accordant_common.frames import reserve_stack
 from hypothesis import HealthCheck, settings
 from hypothesis.internal.conjecture import providers
@@ -68,6 +69,15 @@ def pytest_collection_finish() -> None:
     gc.collect()
     gc.freeze()
     gc.enable()
+
+
+@pytest.fixture(autouse=True, scope="session")
+def unchanged_checkout() -> Iterator[None]:
+    """A test that builds a spec of the repository leaves no proof file for later tests."""
+    with pytest.MonkeyPatch.context() as patch:
+        root = Path(__file__).resolve().parents[1]
+        patch.setattr(library, "is_installed", lambda path: path.resolve().is_relative_to(root))
+        yield
 
 
 @pytest.fixture(scope="session")

@@ -148,7 +148,7 @@ def has_cause(verdict: object, *causes: Cause) -> bool:
 type Verdict = Proved | Refuted | Unknown
 
 
-Key = tuple[str, str, str | None]
+Key = tuple[Literal["initial", "preserved", "assertion"], str, str | None]
 
 
 class Obligation(Struct, frozen=True):
@@ -203,7 +203,8 @@ class Induction(Struct, frozen=True):
 
     They are about the composition with the versions' `lemmas` and further `declarations`, in which
     a full stop empties the `lost` histories. With `marks` it has the linearization points.
-    If it is `abstracted`, its payloads are opaque.
+    If it is `abstracted`, its payloads are opaque. The `dropped` properties are not inductive.
+    `phases` has the number of each proof's phase.
     """
 
     lemmas: tuple[str, ...]
@@ -213,6 +214,8 @@ class Induction(Struct, frozen=True):
     kept: frozenset[str]
     proofs: tuple[ObligationResult, ...]
     abstracted: bool = False
+    dropped: frozenset[str] = frozenset()
+    phases: tuple[int, ...] = ()
 
 
 class FactProved(Struct, frozen=True):
@@ -600,6 +603,8 @@ class ScenarioResult(Struct, frozen=True):
 
     scenario: Scenario
     verdict: Reachable | Impossible | Unknown
+    is_shown: bool = True
+    """Whether anybody looks at its execution, which is costly to describe."""
 
     @property
     def status(self) -> Literal["happens", "does not happen", "unknown"]:

@@ -27,7 +27,7 @@ from accordant.proofcheck.check import Options, Status, Task, Verdict, check
 from accordant.proofcheck.obligations import Obligation, Subject
 from accordant.proofcheck.solvers import installed
 from accordant.proofcheck.subjects import of_upgrade
-from accordant.prove.request import Strategy
+from accordant.prove.request import Resources, Strategy
 from accordant.prove.solve import solve
 from accordant.upgrade import Composed
 from accordant.upgrade.losses import exact
@@ -37,6 +37,7 @@ from tests.fuzz.cases import FAMILY, Crash, case, family
 from tests.fuzz.lockstep import Disagreement, Lockstep
 from tests.fuzz.proofs import Quick, QuickUpgrade, hasty, key_of, opaque_model
 from tests.fuzz.walks import Evaluated, Key, evaluated, walks
+from tests.fuzz.wrong_hints import wrong_hints
 
 _SOLVER = installed()
 
@@ -124,6 +125,8 @@ class Comparison:
             }
         )
         self._against_evaluator(proof, proved, seen)
+        with self.timed("wrong hints"):
+            self._with_wrong_hints(proof, seen)
         with self.timed("interpreter"):
             machine = self.executions(spec, seen)
             kinds = {p.property.kind for p in report.properties if p.status != "proved"}
@@ -135,6 +138,20 @@ class Comparison:
             for key in list(seen.refuted)[:1]:
                 self._against_checker(proof, seen, key)
         return proof
+
+    def _with_wrong_hints(self, proof: Quick, seen: Evaluated) -> None:
+        """Replay a random proof file at the obligations that have a counterexample."""
+        false = tuple(goal for goal in proof.work.goals if key_of(goal.obligation) in seen.refuted)
+        work = replace(proof.work, goals=false[:4])
+        resources = Resources(hints=wrong_hints(proof.work, self.seed))
+        for answer in solve(work, resources=resources, strategy=Strategy(effort="none")):
+            self.counts["wrong hints"] += 1
+            key = key_of(answer.obligation)
+            is_wrong = (
+                isinstance(answer.outcome, Proved) and not answer.depends_on & seen.refuted[key]
+            )
+            if is_wrong and seen.is_real(proof.model, key):
+                self.find(f"false proof: with a hint, the evaluator violates {key}")
 
     def _opaquely(self, spec: Compiled, seen: Evaluated) -> set[str]:
         """Return the claims that are proved with opaque payloads; the executions are real."""

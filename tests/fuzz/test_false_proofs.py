@@ -4,6 +4,7 @@ from dataclasses import replace
 from unittest.mock import patch
 
 import pytest
+from accordant.prove.replay import Replayed
 from accordant.prove.theory import Finding
 
 from tests.fuzz.cases import compiled
@@ -20,7 +21,7 @@ def test_the_engines_agree(first, count):
     for outcome in outcomes:
         assert not outcome.findings, "\n".join([outcome.text, *outcome.findings])
     counts = totals(outcomes)
-    for name in ("claims proved by induction", "claims violated", "steps compared"):
+    for name in ("claims proved by induction", "claims violated", "steps compared", "wrong hints"):
         assert counts[name] >= count // 10, name
     assert counts["abstractions"] or first == 0
 
@@ -81,6 +82,12 @@ def test_a_wrong_light_encoding_is_noticed():
     ):
         found = findings(lambda comparison: comparison.spec(spec))
     assert "false proof: the evaluator violates" in found
+
+
+def test_a_wrong_replay_is_noticed():
+    spec = compiled(COUNTING.format("p"))
+    with patch("accordant.prove.replay.Replays.replay", return_value=Replayed(frozenset())):
+        assert "false proof: with a hint" in findings(lambda comparison: comparison.spec(spec))
 
 
 @pytest.mark.slow

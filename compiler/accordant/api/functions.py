@@ -69,6 +69,7 @@ def verify(
     save_executions: PathLike | None = None,
     itf: PathLike | None = None,
     save_outlines: PathLike | None = None,
+    save_proof: bool = False,
     check: bool = False,
     certificate: PathLike | None = None,
     jobs: int | None = None,

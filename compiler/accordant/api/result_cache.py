@@ -8,7 +8,7 @@ not change are stored.
 import hashlib
 import json
 import re
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from pathlib import Path
 
 from accordant_common.text_files import TextError, decode
@@ -26,8 +26,10 @@ lazy from accordant.document.common import Document
 lazy from accordant.syntax.parser import source_of
 lazy from accordant.typecheck.names.imports import imported
 
-_IRRELEVANT = frozenset({"jobs", "workers", "cache", "quick"})
-"""Settings on which no stored verdict depends. One that `quick` has cut short is not stored."""
+_IRRELEVANT = frozenset({"jobs", "workers", "cache", "quick", "timeout"})
+"""Settings on which no stored verdict depends. One that these have cut short is not stored."""
+
+_BRIEF = " without the executions of scenarios"
 
 
 class ResultCache:
@@ -36,7 +38,9 @@ class ResultCache:
     def __init__(self, settings: VerifySettings, paths: Iterable[Path]) -> None:
         self._settings = settings
         saves = settings.save_executions or settings.itf or settings.save_outlines
-        bypassed = settings.only or saves or settings.profile or settings.rechecks
+        bypassed = (
+            settings.only or saves or settings.save_proof or settings.profile or settings.rechecks
+        )
         modules = any(path.suffix == ".py" for path in settings.previous)
         usable = settings.cache is not False and not bypassed and not modules
         self._contents = {path: _content(path) for path in paths if usable}
@@ -60,6 +64,8 @@ class ResultCache:
             warnings = result.warnings, getattr(result.warnings, "colored", "")
             entry = json.dumps([result.text, result.data, warnings])
             key = _key(self._settings, result.file, content, imports)
+            if any(map(_lacks_execution, result.data["scenarios"])):
+                key += _BRIEF
             Store().write("reports", key, entry.encode())
 
 
@@ -70,9 +76,10 @@ def lookup(
 
     `place` is where its imports are found, if `path` is relative to another directory.
     """
-    entry = Store().read(
-        "reports", _key(settings, path, content, _inputs(settings, place or path, content))
-    )
+    key = _key(settings, path, content, _inputs(settings, place or path, content))
+    entry = Store().read("reports", key)
+    if entry is None and settings.is_only_printed:
+        entry = Store().read("reports", key + _BRIEF)
     if entry is None:
         return None
     text, data, rendered = json.loads(entry)
@@ -84,6 +91,10 @@ def lookup(
     result = VerifyResult(data["protocol"], path, data["status"], extras.warnings, load, extras)
     vars(result).update(text=text, data=data)
     return result
+
+
+def _lacks_execution(scenario: Mapping[str, object]) -> bool:
+    return scenario["status"] == "happens" and scenario["execution"] is None
 
 
 def _content(path: Path) -> bytes | None:
@@ -114,7 +125,7 @@ def _imports(path: Path, content: bytes | None) -> list[str]:
 
 def _key(settings: VerifySettings, path: Path, content: bytes, imports: list[str]) -> str:
     given = {
-        name: repr(float(value) if value and name in ("timeout", "search") else value)
+        name: repr(float(value) if value and name == "search" else value)
         for name, value in vars(settings).items()
         if name not in _IRRELEVANT
     }

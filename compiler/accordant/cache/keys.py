@@ -4,8 +4,9 @@ A key that omits something on which a proof depends would return `proved` for an
 caller picks the fields that matter. A value's digest is made of its class's name and the digests of
 all its parts, and `program_key` covers the code that reads them.
 
-Only source locations are left out. Adding a comment above `on Vote` moves the handler, but keeps
-the key of its action. Changing its guard from `>` to `>=` changes the key.
+Only source locations are left out, also from a name such as `assert at line 12`. Adding a comment
+above `on Vote` moves the handler, but keeps the key of its action. Changing its guard from `>` to
+`>=` changes the key.
 """
 
 import os
@@ -19,10 +20,13 @@ from pathlib import Path
 
 from accordant_common import PACKAGES
 
-lazy from accordant.diagnostics import Span
+lazy from accordant.diagnostics.span import Span, without_lines
 
 _SOURCES = (".py", ".lark", ".c", ".h")
 _SOLVERS = {"z3": "z3_solver", "pysat": "python_sat"}
+
+_NAMES = ("name", "waiting")
+"""The fields that may have the name of an assertion or outline, and never a user's text."""
 
 
 def key_of(*parts: object) -> str:
@@ -65,7 +69,11 @@ class Keys:
         if kind is self._span:
             pass
         elif fields is not None:
-            inner = [getattr(value, name) for name in fields]
+            parts = {name: getattr(value, name) for name in fields}
+            for name in _NAMES if "span" in parts else ():
+                if isinstance(parts.get(name), str):
+                    parts[name] = without_lines(parts[name])
+            inner = parts.values()
         elif isinstance(value, (tuple, list)):
             inner = value
         elif value is None or isinstance(value, (str, bytes, int, float)):

@@ -2,7 +2,7 @@
 
 import time
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from functools import cached_property
 from typing import Final, NamedTuple
@@ -29,7 +29,7 @@ from accordant.model.system import Model
 from accordant.model.term import Sum, Term, symbols_of
 from accordant.proofcheck import smtlib
 from accordant.proofcheck.certificate import Evidence
-from accordant.proofcheck.check import NoEvidence
+from accordant.proofcheck.check import NoEvidence, Verdict
 from accordant.proofcheck.encoding import Encoder
 from accordant.proofcheck.instances import Ground
 from accordant.proofcheck.obligations import Obligation
@@ -56,6 +56,8 @@ _SHARE: Final = 0.15
 
 _LONG: Final = 30.0
 """Seconds from which the searches for one obligation count as long."""
+
+_NOT_AGAIN: Final = "an earlier run found no proof; a higher --timeout tries again"
 
 _CHEAP: Final = 4
 """So many attempts are made for a claim that stays unconfirmed whatever they find."""
@@ -89,12 +91,20 @@ _ATTEMPTS: Final = (
     _Attempt(Tactic(500_000, backward=True), "positions"),
     _Attempt(300_000, "order"),
     _Attempt(300_000),
+    _Attempt(Tactic(2_000_000, depth=10, covers=True), "order"),
+    _Attempt(Tactic(2_000_000, depth=10, covers=True), "order", product=12),
     _Attempt(Tactic(1_000_000, depth=20), "positions", seed=1),
     _Attempt(Tactic(2_000_000, backward=True), wide=True),
     _Attempt(Tactic(2_000_000, backward=True), product=32, columns=True),
     _Attempt(1_500_000, wide=True, sums=1, seed=1),
     _Attempt(3_000_000, "order", seed=2),
 )
+
+
+def _has_few_laws(attempt: _Attempt) -> bool:
+    """Whether it does without extensionality of maps too, as the prover's first attempts do."""
+    return isinstance(attempt.how, Tactic) and attempt.how.covers
+
 
 _OVER_ROWS: Final = (
     _Attempt(300_000, columns=True),
@@ -110,6 +120,9 @@ class Finder:
     What took a search is kept in the `cache` and offered first the next time. Once a long search
     has failed, the other obligations of its claim get only the cheap ones. That also applies after
     an obligation that is named among those `undecided` in another part of the proof.
+
+    The `saved` evidence comes before all else. An obligation that a run with at least this
+    `timeout` has left undecided gets no attempt.
     """
 
     model: Model
@@ -118,18 +131,22 @@ class Finder:
     solver: str
     uses: tuple[str, ...] = ()  # further hypotheses for every core
     undecided: frozenset[str] = frozenset()
+    saved: Mapping[str, Evidence] = frozendict()
+    timeout: float | None = None
 
     def __call__(
         self, obligation: Obligation, encoder: Encoder, until: float
     ) -> Iterator[Evidence]:
         """Yield evidence until the checker is content."""
+        if obligation.name in self.saved:
+            yield self.saved[obligation.name]
         yield from self._without_guard(obligation)
-        ignores = self._ignored(obligation)
-        core = Evidence(self._core(obligation, ignores), ignores=ignores)
-        formulas = encoder.query(obligation, core).formulas
-        key = key_of("evidence", smtlib.text(formulas)) if self.cache else ""
+        core, formulas, key = self._first_query(obligation, encoder)
         if self.cache and (known := self.cache.get(key, Evidence)) is not None:
             yield known
+        tried = self.cache and self.timeout and self.cache.get(self._in_vain(key), float)
+        if tried and self.timeout and self.timeout <= tried:
+            raise NoEvidence(_NOT_AGAIN, core)
         has_sums = any(isinstance(encoder.binders.get(n), Sum) for n in smtlib.atoms(formulas))
         is_plain = not has_sums and not uses_lists(encoder, formulas)
         if is_plain and not self._wide_options.isdisjoint(core.uses):
@@ -140,7 +157,7 @@ class Finder:
             yield replace(core, columns=True)  # in such a model, it also helps with narrow options
         has_lists = any(isinstance(of, ListSort) for of in encoder.collections.values())
         general = [
-            a if has_lists else a._replace(lists="all")
+            a if has_lists or _has_few_laws(a) else a._replace(lists="all")
             for a in _ATTEMPTS
             if not (has_sums and isinstance(a.how, Tactic))
         ]
@@ -179,6 +196,34 @@ class Finder:
             self._hard_claims.add(obligation.claim)
         if not has_few:
             raise NoEvidence
+
+    def is_obvious(self, evidence: Evidence) -> bool:
+        """Whether it is among the first offers, which need no search and hardly fail."""
+        columns = evidence.columns and bool(self._wide_options)
+        return evidence == Evidence(evidence.uses, ignores=evidence.ignores, columns=columns)
+
+    def note_undecided(
+        self, obligations: Iterable[Obligation], verdicts: Iterable[Verdict]
+    ) -> None:
+        """Remember where all attempts have failed, so that the next run does not repeat them."""
+        names = {v.name for v in verdicts if v.cause == "solver_gave_up" and v.reason != _NOT_AGAIN}
+        if self.cache and self.timeout and names:
+            encoder = Encoder(self.model)
+            for obligation in (one for one in obligations if one.name in names):
+                key = self._first_query(obligation, encoder)[2]
+                self.cache.put(self._in_vain(key), self.timeout)
+
+    def _in_vain(self, key: str) -> str:
+        return f"undecided by {self.solver} {key}"
+
+    def _first_query(
+        self, obligation: Obligation, encoder: Encoder
+    ) -> tuple[Evidence, tuple[smtlib.Expr, ...], str]:
+        """Return the prover's core, the formulas of its query, and their key in the cache."""
+        ignores = self._ignored(obligation)
+        core = Evidence(self._core(obligation, ignores), ignores=ignores)
+        formulas = encoder.query(obligation, core).formulas
+        return core, formulas, key_of("evidence", smtlib.text(formulas)) if self.cache else ""
 
     def _without_guard(self, obligation: Obligation) -> Iterator[Evidence]:
         """Offer to ignore the guard, if many steps have the same goal and that has not failed.

@@ -24,13 +24,15 @@ class Tactic:
 
     With `witnesses`, these are noticed. `backward`: conclusions are triggers too, and terms
     that a model does not need. `depth` limits
-    the generations of terms.
+    the generations of terms. With `covers`, the triggers are like the prover's: only as many atoms
+    as have all variables, and no generations are added for a witness.
     """
 
     budget: int
     witnesses: bool = True
     backward: bool = False
     depth: int = 12
+    covers: bool = False
 
 
 class Triggers:
@@ -39,6 +41,7 @@ class Triggers:
     def __init__(self, signature: Signature, clauses: Clauses, tactic: Tactic) -> None:
         self.signature, self.clauses, self.tactic = signature, clauses, tactic
         self._orders = tuple(signature.orders.values())
+        self._weight = 1 if tactic.covers else 3
 
     def formulas(self) -> Iterator[Expr]:
         """Yield them."""
@@ -48,14 +51,14 @@ class Triggers:
             values = [x for x in dict.fromkeys(subterms((body,))) if self._is_value(x)]
             yield from (self._noticed(x) for x in values if not variables(x))
             witnesses = [x for x in values if variables(x) and has_witness(x[0])]
-            weight = 3 if witnesses and not clause.is_law else 1
+            weight = self._weight if witnesses and not clause.is_law else 1
             yield self._quantified(f"q{number}", clause, body, weight)
             for witness in witnesses if self.tactic.witnesses and not clause.is_law else ():
                 own = set(variables(witness))
                 rest = [x for x in clause.literals if own >= {*variables(x)} and not has_witness(x)]
                 noticing = Clause((*rest, self._noticed(witness)))
                 yield self._quantified(
-                    "notice", noticing, smtlib.joined("or", noticing.literals), 3
+                    "notice", noticing, smtlib.joined("or", noticing.literals), self._weight
                 )
         for sort, elements in {**self.signature.enums, "Bool": ("true", "false")}.items():
             yield from (self._noticed(element, sort) for element in elements)
@@ -94,8 +97,11 @@ class Triggers:
             return
         negated = (x[1] for x in clause.literals if isinstance(x, tuple) and x[0] == "not")
         starts = [[atom for atom in negated if self._is_pattern(atom)]]
+        assumed = starts[0]
         if self.tactic.backward:
             starts += ([x] for x in patterns if not self._is_value(x) and x not in starts[0])
+        if self.tactic.covers:
+            starts = [self._cover(first, assumed) for first in ([], *starts[1:])]
         for start in starts:
             choices: list[list[Expr]] = []
             for variable in (v for v in variables if v not in smtlib.atoms(tuple(start))):
@@ -105,6 +111,13 @@ class Triggers:
                 only = reads and (clause.is_law or not self.tactic.backward)
                 choices.append(reads if only else [self._noticed(variable), *reads])
             yield from (tuple(dict.fromkeys((*start, *some))) for some in product(*choices))
+
+    def _cover(self, first: list[Expr], atoms: list[Expr]) -> list[Expr]:
+        """Add as few of some atoms as have all their variables."""
+        variables, chosen = self.clauses.variables, [*first]
+        while left := {*variables(tuple(atoms))}.difference(variables(tuple(chosen))):
+            chosen.append(max(atoms, key=lambda atom: len(left.intersection(variables(atom)))))
+        return chosen
 
     def _of_law(self, variables: list[str], patterns: list[Expr]) -> list[Expr] | None:
         """Return the terms that have all variables: a law is about those that occur anyway."""

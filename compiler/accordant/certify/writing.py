@@ -9,8 +9,10 @@ from pathlib import Path
 from msgspec.structs import replace
 
 from accordant.cache import Cache
+from accordant.cache.hints import NO_HINTS, Hints
 from accordant.certify import drafts
 from accordant.certify.evidence import Finder
+from accordant.certify.saved import save_evidence, saved_evidence
 from accordant.frontend import Compiled
 from accordant.model.assumptions import statements
 from accordant.model.system import Model
@@ -34,7 +36,7 @@ from accordant.proofcheck.certificate import (
     Version,
 )
 from accordant.proofcheck.check import Options, Task, Verdict, check
-from accordant.proofcheck.obligations import Subject
+from accordant.proofcheck.obligations import Obligations, Subject
 from accordant.proofcheck.whole import SPEC, Checked, Progress, label
 from accordant.verdict import Induction, LivenessProof, Report
 lazy from accordant.upgrade import Composed
@@ -50,11 +52,14 @@ def certify(
     previous: Sequence[tuple[Compiled, Report]] = (),
     upgrades: Iterable[tuple[Composed, Induction]] = (),
     progress: Progress = lambda part, done, total: None,
+    hints: Hints = NO_HINTS,
+    timeout: float | None = None,
 ) -> tuple[Certificate, Checked]:
     """Check what is proved of a spec and of its `upgrades`; claims that are not, are left out.
 
     `spec` and the `previous` versions are as written, without inferred invariants. The `cache`
-    keeps hints. Raises `Refused` if the checker does not accept what was inferred.
+    keeps evidence, and what has stayed undecided with the user's `timeout`. Raises `Refused` if the
+    checker does not accept what was inferred.
     """
     parts: dict[str, tuple[Verdict, ...]] = {}
     abstracted: list[str] = []
@@ -64,10 +69,18 @@ def certify(
     ) -> tuple[tuple[Verdict, ...], Proof]:
         earlier = (one for part, verdicts in parts.items() if part != name for one in verdicts)
         undecided = frozenset(one.name for one in earlier if one.status == "undecided")
-        finder = Finder(subject.model, draft, cache, options.solver[0], undecided=undecided)
+        obligations = [*Obligations(subject, draft.omitted, draft.corollaries)]
+        saved = saved_evidence(hints.within(name), obligations)
+        finder = Finder(
+            subject.model, draft, cache, options.solver[0], (), undecided, saved, timeout
+        )
         task = Task(subject, draft.omitted, draft.corollaries, finder, options)
         verdicts = tuple(check(task, partial(progress, name)))
+        finder.note_undecided(obligations, verdicts)
         evidence = {one.name: one.evidence for one in verdicts if one.evidence is not None}
+        confirmed = (one.name for one in verdicts if one.status == "confirmed" and one.evidence)
+        hard = {one: evidence[one] for one in confirmed if not finder.is_obvious(evidence[one])}
+        save_evidence(hints.within(name), obligations, hard)
         return verdicts, Proof(evidence, draft.omitted, draft.corollaries)
 
     def proof(name: str, problem: Callable[[bool], _Problem], opaque: bool) -> Proof:

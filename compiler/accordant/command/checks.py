@@ -45,8 +45,10 @@ def _whole_command(options: Namespace) -> AbstractContextManager[object]:
 
 def verify(options: Namespace) -> int:
     """Run `accordant verify`."""
+    has_data = options.json or options.report or options.publisher.wanted
+    kind = settings.VerifySettings if has_data else settings.PrintedSettings
     with output(options, "verify") as shown, interruptible(), _whole_command(options):
-        results_of_verify(options.files, settings_of(settings.VerifySettings, options), shown)
+        results_of_verify(options.files, settings_of(kind, options), shown)
     return shown.exit_code
 
 

@@ -9,7 +9,7 @@ from typing import Any
 
 from accordant.errors import UsageError
 lazy from accordant.api.result_cache import lookup
-lazy from accordant.options.settings import VerifySettings
+lazy from accordant.options.settings import PrintedSettings
 
 
 def run(options: argparse.Namespace) -> int:
@@ -32,5 +32,5 @@ def run(options: argparse.Namespace) -> int:
 def _known(path: Path, content: bytes) -> Mapping[str, Any] | None:
     """Return the stored report of `verify`, which may have run in any folder above the file."""
     names = (path, *(path.relative_to(folder) for folder in path.parents))
-    found = (lookup(VerifySettings(), name, content, path) for name in names)
+    found = (lookup(PrintedSettings(), name, content, path) for name in names)
     return next((result.data for result in found if result is not None), None)

@@ -17,7 +17,8 @@ _OWN: Final = {
         COMMON: "--quick --only --details --timeout",
         "counterexamples": f"--search --counterexamples {_MODEL_CHECKING} --save-executions --itf",
         "proofs": (
-            "--no-infer --infer-time --seed --profile --save-outlines --recheck --certificate"
+            "--no-infer --infer-time --seed --profile --save-outlines --save-proof --recheck "
+            "--certificate"
         ),
     },
     "build": {

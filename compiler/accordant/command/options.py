@@ -432,9 +432,10 @@ def _init_options(commands: argparse._SubParsersAction[Parser]) -> None:
         "init",
         help="create a project with a small verified protocol and a test",
         description=(
-            "Start a project in the current directory. This writes a spec, its generated module, "
-            "a test, a CI workflow, and instructions for coding agents. The test runs the module "
-            "in the simulator and, if the spec has no services, also as real processes."
+            "Start a project in the current directory. This writes a spec, its proof file, its "
+            "generated module, a test, a CI workflow, and instructions for coding agents. Commit "
+            "them all. The test runs the module in the simulator and, if the spec has no services, "
+            "also as real processes."
         ),
     )
     parser.add_argument(
@@ -587,7 +588,12 @@ def _bundled_options(commands: argparse._SubParsersAction[Parser]) -> None:
             "verify paxos`."
         ),
     )
-    parser.add_argument("--copy", nargs="+", metavar="NAME", help="copy these specs for editing")
+    parser.add_argument(
+        "--copy",
+        nargs="+",
+        metavar="NAME",
+        help="copy these specs for editing, with the files that they need",
+    )
     parser.directory("--to", "output directory (default: the current directory)", Path())
     parser.set_defaults(run=lazily("bundled", "run_library"))
     parser = commands.add_parser(

@@ -5,8 +5,10 @@ stage of the compiler, so that a verdict about the model can point at the line i
 This module knows nothing of the language.
 """
 
+import re
 from dataclasses import dataclass
 from functools import lru_cache
+from typing import Final
 
 
 @dataclass(frozen=True, slots=True)
@@ -62,3 +64,11 @@ class Span:
 def _lines(text: str) -> tuple[str, ...]:
     """Return the lines of a source, which are asked for again for each thing in it."""
     return tuple(text.split("\n"))
+
+
+_LINE: Final = re.compile(r" at line \d+")
+
+
+def without_lines(name: str) -> str:
+    """Return the name of an assertion or outline without its line numbers."""
+    return _LINE.sub("", name)

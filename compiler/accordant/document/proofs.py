@@ -361,6 +361,7 @@ class Scenario(Record, frozen=True):
 
     `impossible` is the first line of the scenario that cannot happen after the lines before it.
     If the status is `unknown`, `cause` says why to a program, and `reason` to a person.
+    `steps` is the length of the execution.
     """
 
     name: str
@@ -373,6 +374,7 @@ class Scenario(Record, frozen=True):
     impossible_text: str | None
     reason: str | None
     cause: Cause | None = None
+    steps: int | None = None
 
 
 class Counterexample(Record, frozen=True):

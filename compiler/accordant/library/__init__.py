@@ -38,6 +38,11 @@ def module(text: str) -> Path:
     return _find(text, "generated", ".py")
 
 
+def is_installed(path: Path) -> bool:
+    """Whether a file is part of the installed package, which no command may change."""
+    return path.resolve().is_relative_to(_HERE.resolve())
+
+
 def application(text: str) -> str:
     """Return the factory of an application, `package.module:factory`, that is meant."""
     return APPLICATIONS.get(text, text)

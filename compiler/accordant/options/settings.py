@@ -151,6 +151,9 @@ class VerifySettings(ProofSettings):
         DIRECTORY,
         "save an unfinished liveness `proof:`, and do not model check its claim",
     )
+    save_proof: bool = option(
+        FLAG, "write the proof file beside the spec, which makes later proofs quick", False
+    )
     check: bool = option(
         FLAG,
         "recheck the verdicts with the independent checker",
@@ -160,12 +163,15 @@ class VerifySettings(ProofSettings):
     certificate: Path | None = option(FILE, "recheck, and write a certificate for `check-proof`")
     skip: ClassVar[tuple[str, ...]] = ()
     """Stages of the proof that do not run. This is no option: `benchmarks/without.py` sets it."""
+    is_only_printed: ClassVar[bool] = False
 
     def __post_init__(self) -> None:
         if self.mode is not None and self.only:
             raise UsageError("--mode cannot be combined with --only")
         if self.previous and self.only:
             raise UsageError("--from cannot be combined with --only")
+        if self.save_proof and self.only:
+            raise UsageError("--save-proof cannot be combined with --only")
 
     @property
     def rechecks(self) -> bool:
@@ -181,6 +187,13 @@ class VerifySettings(ProofSettings):
         """Return the settings for a caller that lets some liveness claims stay undecided."""
         given = tuple(names)
         return _LeavingOpen(**vars(self), names=given) if given else self
+
+
+@dataclass(frozen=True, kw_only=True)
+class PrintedSettings(VerifySettings):
+    """For a report that is only printed, and so needs no execution of a scenario that happens."""
+
+    is_only_printed: ClassVar[bool] = True
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -6,6 +6,9 @@ from enum import StrEnum
 class Stage(StrEnum):
     """What `verify`, `verify --from` and `infer` try, as `--profile` names it."""
 
+    SAVED = "proof-file"
+    """Prove with the lemmas and hints of the proof file, until an obligation needs more."""
+
     SCENARIOS = "scenarios"
     """Check the scenarios that expect a violation."""
 

@@ -42,6 +42,8 @@ from accordant.validation.result import Check
 from accordant.verdict import Possible, Report, Status
 lazy from accordant.describe.proofs.news import in_words
 lazy from accordant.pipeline.checks.independent_checks import Contradicted, recheck
+lazy from accordant.pipeline.files import proof_file
+lazy from accordant.pipeline.proof.finishing import hints_of
 lazy from accordant.pipeline.upgrades.modes import check_upgrade, upgrade_document
 lazy from accordant.pipeline.verify import report_on, run_stages
 lazy from accordant.prove.observer import Observer
@@ -90,8 +92,9 @@ def build(
                         modules[target] = _without_proof(one, target, plans[target])
                         continue
                     # With `check`, the interpreter runs too when the proof is rechecked.
-                    own = replace(sized_for(one.model, settings, models), check=True)
-                    run = SpecRun(one, own, call, pool)
+                    own = sized_for(one.model, settings, models)
+                    own = replace(own, check=True, save_proof=not check)
+                    run = SpecRun(one, own, call, pool, hints=hints_of(one, own))
                     proof = proofs[target] = _proof(run, plans[target])
                     if proof.refusal is not None:
                         refused[target] = proof.refusal
@@ -270,8 +273,9 @@ def _checked(
         return _validated(run, target, proof, rechecks.statement_in(_read(target) or ""))
     if proof.undecided:
         return _Module("", Validated(()), passes=False)
+    report = proof_file.recorded(run, proof.report, proof.upgrade)
     try:
-        found = recheck(run, proof.report, proof.upgrade).checks
+        found = recheck(run, report, proof.upgrade).checks
     except Contradicted as error:
         return _Module("", Validated(()), f"{error} {target} is not written.")
     except OutOfTime as error:
@@ -279,6 +283,8 @@ def _checked(
             raise
         late = Validated((Check("", "all parts", "undecided", str(error)),), out_of_time=True)
         return _Module("", late, passes=False)
+    finally:
+        proof_file.write(run)  # also if the recheck is late, so that the next run gets further
     if _has_late_checker(found):
         return _Module("", Validated(()), check=found, passes=False)
     return replace(_validated(run, target, proof, rechecks.statement(found.checker)), check=found)
@@ -368,7 +374,7 @@ def _proof(run: SpecRun[VerifySettings], plan: Plan | None) -> _Proof:
     if plan is not None:
         return _leaving_open(_upgrade(run, plan), named)
     observer = Observer(run.call.advance, announce=in_words(run.call.warn))
-    report = report_on(one, run.settings, run.pool, observer, search=False)
+    report = report_on(one, run.settings, run.pool, observer, search=False, hints=run.hints)
     document = verification(report, one.source.path, one.warnings)
     run.call.report(document, Extras(one.source, Warnings.of(one.warnings)))
     refusal = None if _may_build(report) else _refusal(one, report, document, named)
@@ -387,7 +393,9 @@ def _may_build(report: Report) -> bool:
 
 def _upgrade(run: SpecRun[VerifySettings], plan: Plan) -> _Proof:
     observer = Observer(run.call.advance, announce=in_words(run.call.warn))
-    first = partial(report_on, plan.new, observer=observer, search=False, is_upgrade=True)
+    first = partial(
+        report_on, plan.new, observer=observer, search=False, is_upgrade=True, hints=run.hints
+    )
     checked = check_upgrade(run, plan, first, run_stages)
     run.call.warn(Warnings.of(tuple(checked.warnings)))
     document = upgrade_document(checked)

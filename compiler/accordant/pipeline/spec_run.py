@@ -3,6 +3,7 @@
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
+from accordant.cache.hints import NO_HINTS, Hints
 from accordant.stopwatch import Times
 lazy from accordant.options.settings import Settings
 
@@ -23,3 +24,4 @@ class SpecRun[S: Settings]:
     pool: WorkerPool | None = None
     times: Times = field(default_factory=Times)
     """The time of each stage, for `--profile`."""
+    hints: Hints = NO_HINTS

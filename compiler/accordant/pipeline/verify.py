@@ -15,6 +15,7 @@ from textwrap import fill
 from msgspec.structs import replace
 lazy from accordant_common.workers.pool import WorkerPool
 
+from accordant.cache.hints import Hints
 from accordant.deadline import Account, OutOfTime, budget, limited, phase
 from accordant.describe.proofs.news import in_words
 from accordant.describe.proofs.verify import verification
@@ -31,7 +32,13 @@ from accordant.pipeline.calls import Call, Extras, Warnings, worker_pool
 from accordant.pipeline.files.saved_executions import save_executions
 from accordant.pipeline.files.saved_outlines import save_outlines
 from accordant.pipeline.partial_report import Stream
-from accordant.pipeline.proof.finishing import finished, infer_seconds, options_of, with_more
+from accordant.pipeline.proof.finishing import (
+    finished,
+    hints_of,
+    infer_seconds,
+    options_of,
+    with_more,
+)
 from accordant.pipeline.proof.linearizable import with_objects
 from accordant.pipeline.proof.stages.of_spec import (
     ENGINES,
@@ -59,6 +66,7 @@ lazy from accordant.describe.proofs.infer import explained
 lazy from accordant.describe.proofs.profile import with_stages
 lazy from accordant.pipeline.checks.certificates import check_writable
 lazy from accordant.pipeline.checks.independent_checks import with_checks
+lazy from accordant.pipeline.files import proof_file
 lazy from accordant.pipeline.upgrades.modes import check_upgrade, upgrade_document
 lazy from accordant.pipeline.upgrades.verdicts import Checked
 
@@ -96,7 +104,8 @@ def verify_specs(
             warnings = Warnings.of(() if settings.previous else one.warnings)
             call.begin(one.model.name, warnings.with_notes(one.scan_notes()))
             if not settings.only or selected(one.model, settings.only):
-                run = SpecRun(one, sized_for(one.model, settings, models), call, pool, times)
+                own = sized_for(one.model, settings, models)
+                run = SpecRun(one, own, call, pool, times, hints_of(one, settings))
                 stream = Stream(run)
                 stop = partial(stream.stop, upgrade=plan is not None)
                 with account.running(), on_interrupt(stop), recording(times):
@@ -114,8 +123,10 @@ def _document(
     # Prove; for what remains open, search for counterexamples and infer invariants.
     upgrade, warnings = None, one.warnings
 
+    proved = partial(report_on, one, hints=run.hints, is_upgrade=plan is not None)
+
     def alone(settings: VerifySettings, pool: WorkerPool | None) -> Report:
-        report = report_on(one, settings, pool, stream.observer, is_upgrade=plan is not None)
+        report = proved(settings, pool, stream.observer)
         call.preview(None)
         return report
 
@@ -125,7 +136,7 @@ def _document(
     else:
         declared = not settings.previous  # `--from` omits the verdicts on the spec by itself
         unheard = Observer(call.advance, announce=in_words(call.warn))
-        first = alone if declared else partial(report_on, one, observer=unheard, is_upgrade=True)
+        first = alone if declared else partial(proved, observer=unheard)
         with announcing_failures(call.warn):
             upgrade = check_upgrade(run, plan, first, run_stages)
         report, warnings = upgrade.new, upgrade.all_warnings
@@ -139,10 +150,18 @@ def _document(
         with announcing_failures(call.warn), heuristic("the list of unclaimed outputs"):
             document = replace(document, unclaimed_outputs=unaccepted_outputs(one.protocol))
 
+    is_saved = settings.save_proof and proof_file.is_complete(report, upgrade)
+    if is_saved:
+        report = proof_file.recorded(run, report, upgrade)
+    elif settings.save_proof:
+        call.warn("note: the proof file is not written, since the proof is not complete")
+
     # Check the verdicts independently.
     if settings.rechecks:
         with timed("rechecking"):
             document = with_checks(run, document, report, upgrade)
+    if is_saved:
+        proof_file.write(run)
     if settings.profile:
         with announcing_failures(call.warn), heuristic("the profile"):
             document = replace(document, profile=with_stages(document.profile, run.times))
@@ -170,6 +189,7 @@ def report_on(
     search: bool = True,
     is_upgrade: bool = False,
     stops_at_bugs: bool = True,
+    hints: Hints | None = None,
 ) -> Report:
     """Verify one spec. Without `search`, a bug is looked for only before a search for lemmas.
 
@@ -180,6 +200,7 @@ def report_on(
     options = dataclasses.replace(
         options,
         sizes=checked_sizes(one.model, settings),
+        hints=hints or hints_of(one, settings),
         needs_texts=is_upgrade,
         stops_at_bugs=stops_at_bugs,
         searches_if_unproved=not search,

@@ -61,6 +61,11 @@ def _undecided(name: str, until: float, reason: str) -> Verdict:
 class NoEvidence(Exception):
     """A source has given up, so the failure of what it offered says nothing against the proof."""
 
+    def __init__(self, reason: str = "no proof was found", last: Evidence | None = None) -> None:
+        """`last` goes into the certificate, in place of what the source has offered."""
+        super().__init__(reason)
+        self.last = last
+
 
 class Source(Protocol):
     """Offers evidence, until some of it confirms the obligation. It is not trusted."""
@@ -155,9 +160,11 @@ class _Checker:
                     verdict = replace(self._step(obligation, evidence), evidence=evidence)
                     if verdict.status == "confirmed":
                         break
-            except NoEvidence:
-                open_ = _undecided(obligation.name, options.until, "no proof was found")
-                verdict = replace(open_, evidence=verdict.evidence, script=verdict.script)
+            except NoEvidence as end:
+                open_ = _undecided(obligation.name, options.until, str(end))
+                verdict = replace(
+                    open_, evidence=end.last or verdict.evidence, script=verdict.script
+                )
         return verdict if options.scripts else replace(verdict, script=None)
 
     def _fact(self, name: str, claim: Term) -> Verdict:

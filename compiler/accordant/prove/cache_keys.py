@@ -48,11 +48,20 @@ class Seals:
     def _seal(self, task: Task, core: frozenset[str]) -> str:
         keys = self._keys
         used = [h for digest in core for h in self._hypotheses.get(digest, ())]
+        parts = self._reached(task, used)
+        return keys.of(*sorted(set(map(keys.of, parts))))
+
+    def sorts(self, task: Task) -> set[object]:
+        """Return the sorts that a task and all hypotheses lead to."""
+        used = [one for equal in self._hypotheses.values() for one in equal]
+        return self._keys.noted_in(*self._reached(task, used))
+
+    def _reached(self, task: Task, used: list[Hypothesis]) -> list[object]:
         symbols = task.symbols.union(*(h.symbols for h in used))
         parts: list[object] = [replace(task, obligation=_UNNAMED, given=()), self._rest, *used]
         parts += symbols & self._total
         reached = set[object]()
-        while new := keys.noted_in(*parts) - reached:
+        while new := self._keys.noted_in(*parts) - reached:
             reached |= new
             parts += (declared for sort in new for declared in self._declared.get(sort, ()))
-        return keys.of(*sorted(set(map(keys.of, parts))))
+        return parts

@@ -87,7 +87,8 @@ class ClaimChecks:
     @cached_property
     def _key(self) -> str:
         model = self._work.source.model.without_instances
-        return key_of("checks of claims", model, self._work.axioms, self._proved)
+        proved = [one.name in self._proved for one in model.properties]
+        return key_of("checks of claims", model, self._work.axioms, proved)
 
     def _checked(self, claim: Property) -> Checked:
         if self._is_tautology(claim):

@@ -7,7 +7,7 @@ they are abstract, and only the proved facts hold. The evaluators check a result
 returned. All limits count work, so the result does not depend on the machine.
 """
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from copy import copy
 from dataclasses import dataclass, replace
@@ -317,7 +317,7 @@ class CounterexampleFinder:
 def _stored(found: Counterexample) -> Iterator[tuple[Sort, Value]]:
     """Yield the values in a step, and in the variables before it."""
     before = found.before
-    arguments: Mapping[Term, Value] = {**found.step.arguments} if found.step else {}
+    arguments = found.step.arguments if found.step else {}
     values = [(parameter.sort, value) for parameter, value in arguments.items()]
     for symbol, rows in before.relations.items():
         own = rows if symbol.mutable else ()

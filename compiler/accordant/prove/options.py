@@ -4,6 +4,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from accordant.cache import Cache
+from accordant.cache.hints import NO_HINTS, Hints
 from accordant.prove.request import Resources
 from accordant.searches import LIVENESS_STATES
 
@@ -24,6 +25,7 @@ class VerifyOptions:
     """Names of facts, properties, assertions and actions. A named property is proved with its
     dependencies; a named action is only shown to preserve the properties."""
     cache: Cache | None = None
+    hints: Hints = NO_HINTS
     pool: WorkerPool | None = None
     """Who proves obligations, in place of `jobs` processes here."""
     is_quick: bool = False
@@ -65,6 +67,8 @@ class VerifyOptions:
     """Whether a liveness claim gets only a short model check if a step of its proof fails."""
     vacuity: bool = True
     """False only where the caller checks a larger system for it."""
+    shows_scenarios: bool = True
+    """Whether a report has the execution of a scenario that happens as expected."""
     resumes_liveness: bool = False
     """Whether the caller has verdicts on all other claims, and has had a first look at these."""
 
@@ -76,4 +80,6 @@ class VerifyOptions:
     @property
     def resources(self) -> Resources:
         """What the solvers may use."""
-        return Resources(seed=self.seed, jobs=self.jobs, pool=self.pool, cache=self.cache)
+        return Resources(
+            seed=self.seed, jobs=self.jobs, pool=self.pool, cache=self.cache, hints=self.hints
+        )

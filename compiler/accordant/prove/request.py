@@ -5,6 +5,8 @@ from dataclasses import dataclass
 from math import inf
 from typing import TYPE_CHECKING
 
+from accordant.cache.hints import NO_HINTS, Hints
+
 if TYPE_CHECKING:
     from accordant_common.workers.pool import WorkerPool
 
@@ -25,6 +27,7 @@ class Resources:
     pool: WorkerPool | None = None
     """Who solves, in place of `jobs` processes here."""
     cache: Cache | None = None
+    hints: Hints = NO_HINTS
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -3,7 +3,7 @@
 A few hard obligations must not starve the easy ones, so the work goes in passes:
 
 1. Each goal is looked up in the cache.
-2. Each other one gets a few milliseconds in the `light` encoding.
+2. Each other one gets the attempt of its hint, and a few milliseconds in the `light` encoding.
 3. Each one that is left gets the first rows of `attempts`, for a moment.
 4. Only then does any get the remaining rows.
 
@@ -22,7 +22,7 @@ from collections import deque
 from collections.abc import Callable, Generator, Iterator, Mapping, Sequence, Set
 from contextlib import closing
 from dataclasses import dataclass
-from functools import cached_property
+from functools import cached_property, partial
 from typing import ClassVar, Final, NamedTuple
 
 from accordant_common.workers.local import Processes
@@ -33,6 +33,8 @@ from accordant.deadline import Deadline
 from accordant.prove.cache_keys import Seals
 from accordant.prove.goals import Goal
 from accordant.prove.obligations import Obligations, total_digest
+from accordant.prove.recording import record
+from accordant.prove.replay import Replays
 from accordant.prove.request import Resources, Stopping, Strategy
 from accordant.prove.theory import Failures, Finding, Theory
 from accordant.stopwatch import note_proof
@@ -152,6 +154,8 @@ def solve(
                 on_result(answer)
             if isinstance(answer.outcome, Proved):
                 note_proof(answer.obligation.key, answer.seconds)
+                recorder = partial(record, run.replays, answer.goal, frozenset(answer.core))
+                resources.hints.defer(answer.obligation.key, recorder)
             else:
                 if stopping.fails_once:
                     run.given_up.add(answer.obligation.name)
@@ -176,6 +180,7 @@ class _Run:
         self._jobs = resources.jobs
         self._pool = resources.pool
         self._cache = resources.cache or RunCache(None)
+        self.replays = Replays(work, resources.hints, self._cache)
         self._effort = strategy.effort
         self._failing = strategy.failing
         self._usable = work.names
@@ -199,11 +204,16 @@ class _Run:
                 yield answer
             else:
                 unknown.append(goal)
+        if self._effort == "none":  # a goal that is new is the likeliest to end the attempt
+            unknown.sort(key=lambda goal: self.replays.hint(goal) is not None)
         hard: list[Goal] = []
         for goal in filter(self._is_wanted, unknown):
-            answer = self._lightly(goal) if light and self._effort not in _CONTINUED else None
+            is_first = light and self._effort not in _CONTINUED
+            answer = self._from_hint(goal) or self._lightly(goal) if is_first else None
             if answer := answer or self._without_solver(goal):
                 yield answer
+            elif self._effort == "none":
+                yield Answer(goal, POSTPONED, (), 0.0)
             else:
                 hard.append(goal)
         open_ = {goal.obligation.key: goal for goal in hard}
@@ -223,6 +233,23 @@ class _Run:
             by = Proved("solver" if light.is_new(goal, cache) else "cache")
             return Answer(goal, by, tuple(sorted(core)), 0.0)
         return self._without_solver(goal) if light.was_hard(goal, cache) else None
+
+    def _from_hint(self, goal: Goal) -> Answer | None:
+        begun, hint = time.process_time(), self.replays.hint(goal)
+        if hint is None or (found := self.replays.once(goal, hint, self._end)) is None:
+            return None
+        if found.digests is None:
+            self._work.light.store(goal, found.core, self._cache)
+        else:
+            self._store(goal, found.digests)
+        return Answer(
+            goal, Proved("solver"), tuple(sorted(found.core)), time.process_time() - begun
+        )
+
+    def _store(self, goal: Goal, core: Set[str]) -> None:
+        """Store a proof by the prover."""
+        self._cache.store(goal.task.digest, core, self._seals.of(goal.task))
+        self._work.light.note_hard(goal, self._cache)
 
     def _lightly(self, goal: Goal) -> Answer | None:
         begun = time.process_time()
@@ -277,8 +304,7 @@ class _Run:
         outcome: Outcome = Unknown(finding.reason, cause=finding.cause)
         if finding.status == "unsat":
             outcome = Proved("solver")
-            self._cache.store(goal.task.digest, finding.core, self._seals.of(goal.task))
-            self._work.light.note_hard(goal, self._cache)
+            self._store(goal, finding.core)
         elif finding.status == "sat":
             outcome = Failed(finding.reason)
         return Answer(goal, outcome, self._named(finding.core), seconds)
@@ -292,6 +318,9 @@ class _Run:
     def _question(self, number: int, turn: _Turn) -> Question:
         task, left = turn.goal.task, self._end.seconds_left
         near = self._cache.near(task.digest)
+        if (hint := self.replays.hint(turn.goal)) is not None:
+            names = {*hint.uses, *hint.also, *(axiom.name for axiom in self._work.axioms)}
+            near += (frozenset(digest for digest, name in self._names.items() if name in names),)
         return Question(number, task, self._effort, near, left, turn.work, turn.failed)
 
     @cached_property

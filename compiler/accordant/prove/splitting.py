@@ -15,13 +15,15 @@ cores. A certificate has only that union, and its checker proves the whole oblig
 Needed by tests/prove/test_splitting.py.
 """
 
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence, Set
 from dataclasses import replace
+from functools import partial
 from itertools import product
 from typing import Final, NamedTuple
 
 from msgspec import structs
 
+from accordant.cache.hints import NO_HINTS, Hints
 from accordant.model.formulas import forms
 from accordant.model.system import Action, Axiom, Branch, Model, Property
 from accordant.model.term import (
@@ -42,8 +44,9 @@ from accordant.model.term import (
 )
 from accordant.prove.hypotheses.used_assumptions import work_of
 from accordant.prove.obligations import Obligations
+from accordant.prove.replay import IN_PARTS, Hint, key_for
 from accordant.prove.solve import Answer, Failed
-from accordant.verdict import Cause, OpenPart, Proved, has_cause
+from accordant.verdict import Cause, Key, Obligation, OpenPart, Proved, has_cause
 
 _MOST_CASES: Final = 12
 """Conditions in a row multiply the cases, so the later ones are not split."""
@@ -118,7 +121,9 @@ class Splitter:
         facts: Sequence[Axiom],
         work: Obligations,
         solve: Callable[[Obligations], list[Answer]],
+        hints: Hints = NO_HINTS,
     ) -> None:
+        self._hints = hints
         self._model = model
         self._facts = facts
         self._work = work
@@ -145,17 +150,26 @@ class Splitter:
         work = work_of(model, self._facts, lemmas=has_lemmas, counted=True, only=pieces)
         goals = {goal.obligation.key: goal for goal in work.goals}
         untouched = {one.key for one in work.untouched}
-        keys = [key for key in product(["preserved"], pieces, cases) if key not in untouched]
+        asked: list[Key] = [("preserved", piece, case) for piece, case in product(pieces, cases)]
+        keys = [key for key in asked if key not in untouched]
         parts = replace(work.assuming(self._work.names), goals=tuple(goals[key] for key in keys))
         answers = self._solve(parts)
         if all(isinstance(one.outcome, Proved) for one in answers):
             core = tuple(sorted({name for one in answers for name in one.core}))
             seconds = whole.seconds + sum(one.seconds for one in answers)
+            self._hints.defer(obligation.key, partial(self._record, obligation, keys))
             return replace(whole, outcome=Proved("solver"), core=core, seconds=seconds)
         for (_, piece, case), one in zip(keys, answers, strict=True):
             if is_given_up(one) or isinstance(one.outcome, Failed):
                 return OpenPart(cases[case].branches, pieces[piece] if len(pieces) > 1 else None)
         return None
+
+    def _record(
+        self, whole: Obligation, parts: Sequence[Hashable], without: Set[str]
+    ) -> frozenset[str] | None:
+        self._hints.put(key_for(self._work, whole), Hint(IN_PARTS))
+        cores = [self._hints.record(part, without) for part in parts]
+        return None if None in cores else frozenset[str]().union(*filter(None, cores))
 
 
 def is_given_up(answer: Answer) -> bool:

@@ -11,6 +11,7 @@ from accordant.prove.obligations import Obligations
 from accordant.verdict import Cause
 
 Effort = Literal[
+    "none",
     "minimal",
     "low",
     "normal",
@@ -20,8 +21,9 @@ Effort = Literal[
     "highest only",
     "z3 only",
 ]
-"""How much is tried, least first. `minimal` is for attempts that are expected to fail often, such
-as those with few candidate lemmas, or without hints. `low` is `normal` with small budgets.
+"""How much is tried, least first. With `none` the prover only replays hints. `minimal` is for
+attempts that are expected to fail often, such as those with few candidate lemmas, or without hints.
+`low` is `normal` with small budgets.
 
 `high only` and `highest only` leave out the attempts of the effort before, which have failed.
 `z3 only` is `normal` without model-based instantiation."""
@@ -76,6 +78,10 @@ class Finding:
     failed: Failures = field(default_factory=dict)
     is_incomplete: bool = False
     """Whether it is `unknown` since the laws of lists and maps do not suffice."""
+    attempt: str = ""
+    """The name of the attempt that has found the proof."""
+    given: frozenset[str] = frozenset()
+    """The names of that attempt's hypotheses."""
 
     @property
     def cause(self) -> Cause:

@@ -231,7 +231,7 @@ def vacuity_of_whole(
             seen, looked = shown, ""
         else:
             is_long = proved and not (searched or in_brief)
-            seen, looked = _seen(search, shown | marked, is_long=is_long)
+            seen, looked = _seen(search, shown | marked, cache, is_long=is_long)
         if not proved and limit.remaining <= 0:
             return ()  # the report fails anyway
         unseen = frozenset(a.name for a in model.actions if not a.skips) - seen - marked
@@ -273,7 +273,7 @@ def vacuity_of_part(
     seen = wanted & shown
     if search.scopes:
         others = frozenset(action.name for action in model.actions) - wanted
-        seen = wanted & _seen(search, seen | others, is_long=False)[0]
+        seen = wanted & _seen(search, seen | others, None, is_long=False)[0]
     unseen = [action for action in work.model.actions if action.name in wanted - seen]
     awaits = (wanted - seen) & _awaits(model)
     unseen = [action for action in unseen if action.name not in awaits]
@@ -300,7 +300,9 @@ def vacuity_of_part(
     return tuple(finding for finding in found if looked or finding.kind != "unseen_action")
 
 
-def _seen(search: Search, known: frozenset[str], *, is_long: bool) -> tuple[frozenset[str], str]:
+def _seen(
+    search: Search, known: frozenset[str], cache: Cache | None, *, is_long: bool
+) -> tuple[frozenset[str], str]:
     """Return the `known` actions with those that a search finds possible, and how far it looked.
 
     It is interrupted if it takes long without counting work, as in compiling a large guard. No
@@ -313,8 +315,14 @@ def _seen(search: Search, known: frozenset[str], *, is_long: bool) -> tuple[froz
         wanted = frozenset(action.name for action in search.model.actions if not action.skips)
         return known | search.novelty.actions(wanted - known, _WALK_WORK), "random executions"
 
+    key = key_of("enabled", search.model.without_instances, known, is_long) if cache else ""
+    if cache is not None and (stored := cache.get(key, tuple[frozenset[str], str])) is not None:
+        return stored
     with optional_search("the search for enabled handlers"):
-        return limited(_SEARCH_SECONDS, look)
+        found = limited(_SEARCH_SECONDS, look)
+        if cache is not None and time_left() > 0:
+            cache.put(key, found)
+        return found
     return known, ""
 
 

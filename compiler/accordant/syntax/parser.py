@@ -80,7 +80,16 @@ def parse(source: Source, diagnostics: Diagnostics) -> tree.Protocol | None:
     Returns the tree of what could be understood; None if there is no protocol in it, or a tab
     hides where its blocks are.
     """
-    return read(source, diagnostics)[0]
+    protocol, mistakes = _parsed(source)
+    diagnostics.items += mistakes
+    return protocol
+
+
+@lru_cache(maxsize=8)
+def _parsed(source: Source) -> tuple[tree.Protocol | None, tuple[Diagnostic, ...]]:
+    """The cache, the compiler and the upgrade each ask for the same tree."""
+    diagnostics = Diagnostics()
+    return read(source, diagnostics)[0], tuple(diagnostics)
 
 
 def read(source: Source, diagnostics: Diagnostics) -> tuple[tree.Protocol | None, list[Token]]:

@@ -644,18 +644,28 @@ def _changing_setting(model: Model, cycle: Iterable[Step]) -> str | None:
 def _scenario(model: Model, result: ScenarioResult) -> doc.Scenario:
     scenario, verdict = result.scenario, result.verdict
     impossible = verdict.span if isinstance(verdict, Impossible) else None
+    shown = execution(model, verdict) if result.is_shown else None
+    steps = len(shown.steps) if shown else None
+    if isinstance(verdict, Reachable) and shown is None:
+        steps = _length(model, verdict)
     return doc.Scenario(
         name=scenario.name,
         status=result.status,
         place=place(scenario.span),
         violates=scenario.expectation if isinstance(scenario.expectation, str) else None,
-        execution=execution(model, verdict),
+        execution=shown,
         searched=None if isinstance(verdict, Unknown) else verdict.bound,
         impossible=place(impossible),
         impossible_text=None if impossible is None else impossible.text,
         reason=None if isinstance(verdict, Reachable) else verdict.reason,
         cause=cause_of(verdict),
+        steps=steps,
     )
+
+
+@optional(_SHOWING, None)
+def _length(model: Model, found: Reachable) -> int | None:
+    return max(step_numbers(model, found).values(), default=0)
 
 
 def _obligations(model: Model, results: Sequence[ObligationResult]) -> list[doc.Obligation]:

@@ -300,7 +300,8 @@ def initial_structure(model: Model, rigid: Structure) -> Structure:
             relations[update.symbol] = frozenset()
             continue
         computed = not computed_sorts(model).isdisjoint(update.symbol.arguments)
-        if computed and update.symbol.result == BOOL:  # its rows need not be within the ranges
+        # Its rows need not be within the ranges, and four columns of 40 values have millions.
+        if (computed or len(update.formals) > 2) and update.symbol.result == BOOL:
             relations[update.symbol] = frozenset(
                 machine(model).initial.below(rigid, update.symbol, ())
             )

@@ -139,7 +139,11 @@ class Statements:
 
     def name(self, candidate: Candidate) -> str:
         """Return a new name."""
-        words = "_".join(re.findall(r"[a-z0-9]+", candidate.subject.lower().replace("ghost.", "")))
+        return self.named(candidate.subject)
+
+    def named(self, subject: str) -> str:
+        """Return a new name for a lemma about something."""
+        words = "_".join(re.findall(r"[a-z0-9]+", subject.lower().replace("ghost.", "")))
         numbered = (f"derived_{words}_{number}" for number in self._numbers[words])
         self._taken.add(name := next(name for name in numbered if name not in self._taken))
         return name

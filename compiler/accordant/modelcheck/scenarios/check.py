@@ -16,6 +16,7 @@ from math import inf
 
 from msgspec import structs
 
+from accordant.cache.hints import NO_HINTS, Hints
 from accordant.deadline import Deadline, OutOfTime, allowance
 from accordant.diagnostics import Span
 from accordant.finite.domains.clock_taint import has_ticks
@@ -61,6 +62,7 @@ from accordant.modelcheck.instances.scope import Scope, drawn_sorts, quorum_sets
 from accordant.modelcheck.novelty.budgets import has_wide_states
 from accordant.modelcheck.scenarios.model import END, ScenarioModel
 from accordant.modelcheck.scenarios.native import seek
+from accordant.modelcheck.scenarios.saved import SavedRun, followed, steps_of
 from accordant.modelcheck.scenarios.stages import ScenarioVisit
 from accordant.modelcheck.untimed import retimed, untimed
 from accordant.native.build import NoCompiler, compiler
@@ -113,6 +115,9 @@ _SHARE = 0.6
 _FURTHER_WORK = 10.0
 """The work of the engine in an instance, once a smaller one was seen whole."""
 
+_FOLLOWING, _START_WORK = 2.0, 0.02
+"""The work of following saved steps from each initial state in turn, and that of one state."""
+
 _NOVELTY = 3.0
 """The work of novelty search, if the others have not decided the scenario."""
 
@@ -122,6 +127,7 @@ def decide(
     scenario: Scenario,
     work: float,
     like: Trace | None = None,
+    hints: Hints = NO_HINTS,
 ) -> ScenarioResult:
     """Return whether there is an execution that fits the scenario, with about so much `work`.
 
@@ -133,17 +139,48 @@ def decide(
     answering = structs.replace(searched, actions=actions)
     if model.calls and has_ticks(searched):  # an answer may be a time, which no range holds
         answering = with_named_fields(answering)
-    verdict = _Search(answering, scenario, allowance(work)).run(like)
-    is_open = isinstance(verdict, Unknown) and verdict.cause is not Cause.TIME
-    if is_open and _can_add_kinds(answering, scenario):
-        second = _Search(answering, scenario, allowance(KINDS_WORK), all_kinds=True).run(like)
-        verdict = verdict if isinstance(second, Unknown) else second
-    if isinstance(verdict, Unknown) and like is None:
-        verdict = _Search(answering, scenario, allowance(min(work, _NOVELTY))).novel() or verdict
+    verdict = _as_saved(answering, scenario, hints) or _searched(
+        answering, scenario, work, like, hints
+    )
     if isinstance(verdict, Reachable):
         verdict = structs.replace(verdict, trace=_own_steps(searched, verdict.trace))
         verdict = verdict if plain is None else retimed(model, verdict)
     return ScenarioResult(scenario, verdict)
+
+
+def _as_saved(model: Model, scenario: Scenario, hints: Hints) -> Reachable | None:
+    """Follow the steps of an earlier run. A violation is searched for, to show a short one."""
+    for saved in (
+        () if isinstance(scenario.expectation, str) else hints.recall(_key(scenario), SavedRun)
+    ):
+        search = _Search(model, scenario, allowance(_FOLLOWING), saved.all_kinds)
+        if saved.further in _FURTHER and (found := search.again(saved)) is not None:
+            hints.remember(_key(scenario), saved)
+            return found
+    return None
+
+
+def _searched(
+    model: Model, scenario: Scenario, work: float, like: Trace | None, hints: Hints
+) -> Reachable | Impossible | Unknown:
+    search = _Search(model, scenario, allowance(work))
+    verdict = search.run(like)
+    is_open = isinstance(verdict, Unknown) and verdict.cause is not Cause.TIME
+    if is_open and _can_add_kinds(model, scenario):
+        search = _Search(model, scenario, allowance(KINDS_WORK), all_kinds=True)
+        verdict = verdict if isinstance(second := search.run(like), Unknown) else second
+    if isinstance(verdict, Unknown) and like is None:
+        search = _Search(model, scenario, allowance(min(work, _NOVELTY)))
+        verdict = search.novel() or verdict
+    if (saved := search.saved) is not None:
+        check = _Search(model, scenario, allowance(_FOLLOWING), saved.all_kinds)
+        if not hints.is_saved or check.again(saved) is not None:
+            hints.remember(_key(scenario), saved)
+    return verdict
+
+
+def _key(scenario: Scenario) -> tuple[str, str]:
+    return "scenario", scenario.name
 
 
 def _can_add_kinds(model: Model, scenario: Scenario) -> bool:
@@ -215,6 +252,8 @@ class _Search:
         self.lacks_values = False  # whether more ordered values may help
         self.work_left = inf  # the evaluator's work in this instance
         self.described = ""
+        self.further = _FURTHER[0]
+        self.saved: SavedRun | None = None  # the execution that was found
         self._early_work = _NOVELTY / 2
         self.ordered = bool(model.orders)
         free = any(isinstance(step, OpenSteps) for step in scenario.steps)
@@ -229,7 +268,7 @@ class _Search:
             carriers = instance(self.model, self.scenario, *further, all_kinds=self.all_kinds)
             if carriers == before:
                 continue
-            before = carriers
+            before, self.further = carriers, further
             try:
                 found = self._within(carriers)
             except OutOfTime:
@@ -253,7 +292,8 @@ class _Search:
 
     def novel(self) -> Reachable | None:
         """Return an execution that novelty search finds, with any integers and times."""
-        carriers = instance(self.model, self.scenario, *_FURTHER[2])
+        self.further = _FURTHER[2]
+        carriers = instance(self.model, self.scenario, *self.further)
         scope = self._scope(carriers)
         try:
             first = [] if self._numbers(scope) else [*self._starts(carriers)]
@@ -261,6 +301,20 @@ class _Search:
             return None
         if (found := matching(self.derived, scope, first, self.deadline.work_left)) is None:
             return None
+        return self._any(found, scope)
+
+    def again(self, saved: SavedRun) -> Reachable | None:
+        """Return the execution with some steps, if it still matches."""
+        carriers = instance(self.model, self.scenario, *saved.further, all_kinds=self.all_kinds)
+        scope = self._scope(carriers)
+        with suppress(OutOfTime):
+            for start in () if self._numbers(scope) else self._starts(carriers):
+                self.deadline.check(_START_WORK)
+                if (found := followed(self.derived, start, saved.steps, self.deadline)) is not None:
+                    return self._any(found, scope)
+        return None
+
+    def _any(self, found: Trace, scope: Scope) -> Reachable:
         shorter = f"a shorter execution may match {self.scenario.name}"
         return Reachable(
             self._name, self._projected(found), f"with {scope.describe(self.model)}, {shorter}"
@@ -280,6 +334,7 @@ class _Search:
         return starts(self.model, carriers, parameters, owned, self._faulty, self.deadline, fixed)
 
     def _projected(self, found: Trace) -> Trace:
+        self.saved = SavedRun(steps_of(found), self.further, self.all_kinds)
         trace = self.derived.projected(found)
         return structs.replace(trace, parameters=self.scenario.parameters, named=True)
 

@@ -39,7 +39,7 @@ def initial_states(
         return values.equal(sort, cell, values.constant(sort, value))
 
     unknowns = instance.constants.drawn.unknowns
-    cells = [(INT, node) for node in unknowns]
+    cells: list[tuple[Sort, Cell]] = [(INT, node) for node in unknowns]
     cells += (
         one for s in constants(model) for one in instance.constants.columns(s) if one[0] != INT
     )

@@ -139,7 +139,8 @@ def _origins(
     binders = (
         p for p in parts if isinstance(p, Quantified | Sum | Join) and variable in p.variables
     )
-    conditions = [(_guard(binder),) for binder in binders] or [guards]
+    guarded: list[tuple[Term, ...]] = [(_guard(binder),) for binder in binders]
+    conditions = guarded or [guards]
     between = [
         span for formulas in conditions for span in spans(variable, formulas, known, computed)
     ]

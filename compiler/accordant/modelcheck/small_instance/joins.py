@@ -132,10 +132,10 @@ class Joins:
 
     def _binding(self, problem: _Problem) -> _Plan:
         free, values = problem.free, self._values
-        for literal in (one for one in problem.literals if isinstance(one, Equal)):
-            for side, other in ((literal.left, literal.right), (literal.right, literal.left)):
+        for equal in (one for one in problem.literals if isinstance(one, Equal)):
+            for side, other in ((equal.left, equal.right), (equal.right, equal.left)):
                 if isinstance(side, Var) and side in free and not self._mentions(other, free):
-                    rest = problem.without(literal, side)
+                    rest = problem.without(equal, side)
                     return self._each(side, lambda state, bound: [state.value(other, bound)], rest)  # noqa: B023 - the loop ends here
         for literal in problem.literals:
             if any(column in free for column in self._columns(literal, free)):

@@ -245,8 +245,8 @@ class Updated(State):
             cases.append((taken, rows))
             self._only_if(taken, mark)
         guards: dict[Cells, list[Literal]] = {}
-        for taken, rows in cases:
-            for there, row in rows:
+        for taken, solutions in cases:
+            for there, row in solutions:
                 guards.setdefault(row, []).append(circuit.conjunction((taken, there)))
         return [(circuit.disjunction(either), row) for row, either in guards.items()]
 

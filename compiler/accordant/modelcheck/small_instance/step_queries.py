@@ -211,7 +211,7 @@ class StepQueries:
         if query.action is None:
             return self.instance.initial.fails(formula)
         move, after = self._move(query.action)
-        parts = []
+        parts: list[Literal] = []
         for assertion in query.action.assertions:
             if assertion.name == name:
                 return self._circuit.conjunction(

@@ -108,6 +108,8 @@ def _certify(
         list(zip(upgrade.plan.old, upgrade.old, strict=True)) if upgrade and proved else (),
         proved,
         lambda part, done, total: run.call.advance(done, total, f"checking the proof ({part})"),
+        run.hints,
+        run.settings.timeout,
     )
 
 

@@ -16,6 +16,9 @@ ITF = re.compile(rb'\A\{\s*"#meta": \{\s*"generator": "accordant"')
 CERTIFICATE = re.compile(rb'\A\s*\{\s*"format":\s*"accordant-certificate"')
 """How every certificate begins."""
 
+PROOF = re.compile(rb'\A\s*\Z|# Accordant proof file|^\["spec",', re.MULTILINE)
+"""What is left of a proof file even after a bad merge."""
+
 SCRIPT = re.compile(rb"\A; Accordant obligation")
 """How every script of `check-proof --smtlib` begins."""
 

@@ -17,6 +17,7 @@ from functools import cached_property
 
 from msgspec import structs
 
+from accordant.cache import key_of
 from accordant.deadline import OutOfTime, budget, limited, time_left
 from accordant.model.claims import assertions_of, has_claims, names_of, selects_all
 from accordant.model.system import Model, Property
@@ -59,6 +60,7 @@ from accordant.verdict import (
     report_so_far,
 )
 lazy from accordant.modelcheck.scenarios.check import decide, shown
+lazy from accordant.modelcheck.scenarios.saved import steps_of
 
 _VACUITY = "checking for vacuity"
 
@@ -163,9 +165,27 @@ class _Verification:
                 elif scenario is not self.model.scenarios[-1]:
                     share = 0.5
                 with budget(self.left * share):
-                    found.append(decide(self.model, scenario, work))
-                confirmed(self.model, found[-1].verdict)
+                    result = decide(self.model, scenario, work, hints=self.options.hints)
+                self._confirm(result)
+                is_shown = self.options.shows_scenarios or isinstance(scenario.expectation, str)
+                found.append(structs.replace(result, is_shown=is_shown))
         return tuple(found)
+
+    def _confirm(self, result: ScenarioResult) -> None:
+        """Have the reference evaluator check an execution, unless it has checked this very one."""
+        verdict, cache = result.verdict, self.options.cache
+        is_violation = isinstance(result.scenario.expectation, str)
+        if not isinstance(verdict, Reachable) or cache is None or is_violation:
+            confirmed(self.model, verdict)
+            return
+        key = key_of(self._model_key, result.scenario, steps_of(verdict.trace))
+        if cache.find(key, frozenset()) is None:
+            confirmed(self.model, verdict)
+            cache.store(key, ())
+
+    @cached_property
+    def _model_key(self) -> str:
+        return key_of("confirmed execution", self.model.without_instances)
 
     def _shown(self) -> frozenset[str]:
         """Return the actions that scenarios have shown to be possible."""

@@ -66,7 +66,7 @@ def _property(model: Model, reader: FormulaReader, lemma: Declaration) -> Proper
 def _with_texts(one: Compiled, invariants: Sequence[Declaration]) -> Compiled:
     if not invariants:
         return one
-    _check_single(invariants)
+    check_single(invariants)
     auxiliary = [declaration.name for declaration in invariants if declaration.is_auxiliary]
     if auxiliary and (clashes := spec_words(one.model, one.source.text) & {*auxiliary}):
         raise ValueError(f"the spec already uses the name {min(clashes)}")
@@ -145,7 +145,8 @@ def claim_names(declarations: Sequence[Declaration]) -> tuple[str, ...]:
     return tuple(invariant_name(d.name) if d.is_auxiliary else d.name for d in declarations)
 
 
-def _check_single(invariants: Sequence[Declaration]) -> None:
+def check_single(invariants: Sequence[Declaration]) -> None:
+    """Raise `ValueError` unless each text is one declaration with its name."""
     for declaration in invariants:
         found = _ONE.fullmatch(declaration.text)
         if found is None or declaration.name not in found.groups():
@@ -176,7 +177,7 @@ def stored(
                 Declaration(name, text, derived=derived, term=term)
                 for _, name, text, derived, term in parts
             )
-            _check_single([lemma for lemma in found if not lemma.term])
+            check_single([lemma for lemma in found if not lemma.term])
             yield found
 
 

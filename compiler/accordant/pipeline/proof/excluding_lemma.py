@@ -19,7 +19,7 @@ from accordant.finite.structure import Structure
 from accordant.inference.derived.stating import Writer
 from accordant.inference.sampled_facts import Sampled
 from accordant.model.bookkeeping import is_bookkeeping
-from accordant.model.system import Model
+from accordant.model.system import Action, Model
 from accordant.model.term import (
     Apply,
     AtMost,
@@ -31,11 +31,15 @@ from accordant.model.term import (
     subterms,
     symbols_of,
 )
+from accordant.modelcheck.bug_search import Search
 from accordant.prove.counterexample import goal_of
 from accordant.verdict import Refuted, Report
 
 _WORK: Final = 0.5
 """The most work for testing the candidates."""
+
+_SEARCH: Final = 3.0
+"""The most work for an execution with the step, if the samples have none."""
 
 _LONGEST: Final = 200
 """The most characters of a formula that is offered."""
@@ -54,8 +58,8 @@ def with_excluding_lemma(report: Report, seed: int) -> Report:
 
     def first() -> str:
         sampled = Sampled(model, seed)
-        if not sampled.enables(action):  # they would suggest that the step is never taken
-            return ""
+        if not sampled.enables(action) and _is_taken(model, action):
+            return ""  # the samples would suggest that it never is
         mined = (one for one in sampled.facts if not _has_ceiling(one))
         candidates = (*(one.formula for one in report.inferred.likely), *mined)
         related = (one for one in candidates if any(s.mutable for s in symbols_of(one) & read))
@@ -65,6 +69,11 @@ def with_excluding_lemma(report: Report, seed: int) -> Report:
         inferred = structs.replace(report.inferred, excluding=limited(time_left() / 2, first))
         return structs.replace(report, inferred=inferred)
     return report
+
+
+def _is_taken(model: Model, action: Action) -> bool:
+    """Whether the search for bugs, which goes deeper than the samples, takes an action."""
+    return bool(Search(model).novelty.actions(frozenset({action.name}), _SEARCH))
 
 
 def _has_ceiling(formula: Term) -> bool:

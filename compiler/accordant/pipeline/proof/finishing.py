@@ -3,11 +3,13 @@
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 from functools import partial
+from pathlib import Path
 
 from msgspec.structs import replace
 lazy from accordant_common.workers.pool import WorkerPool
 
 from accordant.cache import Cache, default_directory
+from accordant.cache.hints import Hints
 from accordant.deadline import OutOfTime, limited
 from accordant.describe.proofs.graph import results_of
 from accordant.frontend import Compiled
@@ -88,15 +90,13 @@ def options_of(
     search: bool = True,
 ) -> VerifyOptions:
     """Return the prover's options."""
-    cached = settings.cache is not False and not settings.profile
-    directory = default_directory() if isinstance(settings.cache, bool) else settings.cache
     has_more_states = settings.liveness_states > VerifySettings.liveness_states
     return VerifyOptions(
         timeout=settings.timeout,
         jobs=processes(settings.jobs),
         seed=settings.seed,
         only=only,
-        cache=Cache(directory) if cached else None,
+        cache=_cache(settings),
         search=search,
         search_seconds=settings.search
         or (_QUICK_SEARCH if settings.quick else VerifyOptions().search_seconds),
@@ -112,9 +112,21 @@ def options_of(
         wants_outlines=settings.save_outlines is not None,
         # `build` has no `search`, and looks as long as ever: only a refutation withholds a module.
         hurries_after_proofs=search and not (settings.search or settings.size or has_more_states),
+        shows_scenarios=bool(only) or not settings.is_only_printed,
         advisor=advice,
         skipped=frozenset(settings.skip),
     )
+
+
+def hints_of(one: Compiled, settings: VerifySettings) -> Hints:
+    """Read the proof file of a spec."""
+    return Hints.of(Path(one.source.path), _cache(settings), is_saved=settings.save_proof)
+
+
+def _cache(settings: VerifySettings) -> Cache | None:
+    if settings.cache is False or settings.profile:
+        return None
+    return Cache(default_directory() if settings.cache is True else settings.cache)
 
 
 def with_more(

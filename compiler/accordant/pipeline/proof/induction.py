@@ -21,6 +21,7 @@ from typing import Final, NamedTuple
 
 from msgspec import structs
 
+from accordant.cache.hints import Hints
 from accordant.deadline import Deadline, allowance
 from accordant.finite.domains.integers import has_integers
 from accordant.model.claims import selects_all
@@ -35,6 +36,7 @@ from accordant.prove.obligations import Obligations, uses_sums
 from accordant.prove.observer import NOBODY, Observer, StillOpen
 from accordant.prove.options import VerifyOptions
 from accordant.prove.quorums.facts import prove_facts, usable
+from accordant.prove.replay import IN_PARTS, Hint, key_for
 from accordant.prove.request import Failing, Stopping, Strategy
 from accordant.prove.solve import (
     NOT_ASKED,
@@ -111,6 +113,8 @@ class Until(Enum):
     """An obligation has a counterexample, or is undecided after all attempts."""
     HARD = auto()
     """One would need the solver's highest effort."""
+    UNSAVED = auto()
+    """One is proved neither by the cache, nor by its hint, nor in the light encoding."""
 
 
 class Obstacle(NamedTuple):
@@ -147,6 +151,7 @@ class Induction:
         self.obstacle: Obstacle | None = None
         self._until = until
         self._ends_if_hard = until is Until.HARD
+        self._only_replays = until is Until.UNSAVED
         self.start = time.monotonic()
         progress(0, 1, "proving facts about quorums")
         self.facts = prove_facts(model, options.cache)
@@ -202,7 +207,8 @@ class Induction:
     def decided(self, abstract: Model | None = None) -> Decided:
         """Decide the selected obligations, first in the `abstract` model if there is one."""
         other = None if abstract is None else _Abstraction(abstract, self)
-        self._ask_instance(other or self)
+        if not self._only_replays:
+            self._ask_instance(other or self)
         if self.has_ended:
             return Decided([], [], {}, None)
         answers, results = self._answers() if other is None else self._answers_with(other)
@@ -237,6 +243,7 @@ class Induction:
         seconds: float = float("inf"),
         parts: bool = False,
         failing: Failing = lambda obligations: (),
+        hints: Hints | None = None,
     ) -> list[Answer]:
         """Prove some goals. Those that are `noted` are obligations of the model's own claims.
 
@@ -244,7 +251,7 @@ class Induction:
         """
         done = 0
         limit = Deadline(self.left).within(seconds)
-        is_long = effort not in ("minimal", "normal")
+        is_long = effort not in ("none", "minimal", "normal")
         ends_at_open = (
             self._ends_if_stuck if is_long else self.options.ends_at_step and effort == "normal"
         )
@@ -254,14 +261,17 @@ class Induction:
             done += 1
             if noted:
                 self._note(answer.goal, self._verdict(answer), answer.seconds)
-                self._look_early(answer)
+                if self._only_replays and not isinstance(answer.outcome, Proved):
+                    self.obstacle = Obstacle()
+                else:
+                    self._look_early(answer)
             self.progress(done, len(work.goals), _PROVING)
 
         self.progress(0, len(work.goals), _PROVING)
         with timed("obligations"):
             return solve(
                 work,
-                resources=self.options.resources,
+                resources=replace(self.options.resources, hints=hints or self.options.hints),
                 strategy=Strategy(effort=effort, first=self.findings.suspects, failing=failing),
                 stopping=Stopping(
                     timeout=max(0.1, limit.seconds_left),
@@ -343,8 +353,13 @@ class Induction:
         for goal in goals:
             if goal.obligation.key in self._steps:
                 solved[goal] = Answer(goal, _BROKEN, (), 0.0)
-        solved |= self._corollaries.beforehand([g for g in goals if g not in solved], advise)
+        solved |= self._as_saved([goal for goal in goals if goal not in solved])
+        if not self._only_replays:
+            solved |= self._corollaries.beforehand([g for g in goals if g not in solved], advise)
         work = replace(self.work, goals=tuple(goal for goal in goals if goal not in solved))
+        if self._only_replays:
+            solved |= {one.goal: one for one in self.solve(work, "none", noted=True)}
+            return [] if self.has_ended else [solved[goal] for goal in goals]
         if advise is not None:
             solved |= {one.goal: one for one in self.solve(work, "minimal", noted=True)}
             if self.has_ended:
@@ -366,6 +381,26 @@ class Induction:
                 if isinstance(one.outcome, Proved):
                     solved[open_[one.obligation.key]] = one
         return [solved[goal] for goal in goals]
+
+    def _as_saved(self, goals: Sequence[Goal]) -> dict[Goal, Answer]:
+        """Prove the corollaries of the proof file, and what it has in parts."""
+
+        def attempt(obligation: Obligation) -> str | None:
+            hint = self.options.hints.get(key_for(self.work, obligation), Hint)
+            return None if hint is None else hint.by
+
+        names = dict.fromkeys(goal.obligation.name for goal in goals)
+        saved = {name for name in names if attempt(Obligation("assertion", name, None))}
+        solved = self._corollaries.again(goals, saved)
+        for goal in goals:
+            if goal not in solved and attempt(goal.obligation) == IN_PARTS:
+                proof = self._splitter("none")(Answer(goal, NOT_ASKED, (), 0.0))
+                solved |= {goal: proof} if isinstance(proof, Answer) else {}
+        return solved
+
+    def _splitter(self, effort: Effort) -> Splitter:
+        solved = partial(self.solve, effort=effort, parts=True)
+        return Splitter(self.model, self.axioms, self.work, solved, self.options.hints)
 
     def _is_selected(self, obligation: Obligation, names: Set[str]) -> bool:
         action = obligation.action
@@ -425,7 +460,7 @@ class Induction:
 
     def _split(self, answers: list[Answer], among: list[int]) -> None:
         """Prove in parts what the solver has given up on; update `answers` in place."""
-        split = Splitter(self.model, self.axioms, self.work, partial(self.solve, parts=True))
+        split = self._splitter("normal")
         for i in (i for i in self._open(answers) if i in among and is_given_up(answers[i])):
             if self.has_ended or self.left <= 0 or (self._open_parts and self._ends_if_stuck):
                 return
@@ -645,6 +680,7 @@ class _Abstraction(Induction):
             abstract, options, Observer(concrete.progress), concrete.findings, lemmas=lemmas
         )
         self._ends_if_hard = concrete._ends_if_hard
+        self._only_replays = concrete._only_replays
         self._steps = concrete._steps
         self.concrete = concrete
 

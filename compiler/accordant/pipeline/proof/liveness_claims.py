@@ -336,7 +336,7 @@ class Liveness:
             more = f" and {len(others)} more are" if others else " is"
             return LivenessProof(reason=f"`{first}`{more} not proved", waits_for=names)
 
-        tools = self._tools(f"checking the proof of {claim.name}")
+        tools = self._tools(claim, f"checking the proof of {claim.name}")
         if (other := self._induction.abstraction) is None:
             return prove(self._model, claim, self._induction.axioms, tools)
         found = prove(self._model, claim, other.axioms, tools, other.model)
@@ -364,7 +364,7 @@ class Liveness:
         self, usual: UsualProof, claim: Eventuality, safe: bool
     ) -> LivenessProof | None:
         has_helpers = safe and self._induction.abstraction is None
-        tools = self._tools(f"looking for a proof of {claim.name}")
+        tools = self._tools(claim, f"looking for a proof of {claim.name}")
         proof = None
         with heuristic("the search for a proof of liveness"), self._share(claim):
             proof = usual.proof(tools, () if has_helpers else self._induction.helpers, is_safe=safe)
@@ -384,14 +384,15 @@ class Liveness:
         facts = (f for f in self._induction.facts if f.kind != "fact")
         return [f.name for f in facts if not isinstance(f.verdict, FactProved)]
 
-    def _tools(self, phase: str) -> Tools:
+    def _tools(self, claim: Eventuality, phase: str) -> Tools:
         """Begin a phase, and return how its obligations are solved."""
+        hints = self._options.hints.within(f"eventually {claim.name}")
 
         def solved(work: Obligations, effort: Effort) -> list[Answer]:
-            answers = self._induction.solve(work, effort, seconds=time_left())
+            answers = self._induction.solve(work, effort, seconds=time_left(), hints=hints)
             self._progress(0, 1, phase)
             return answers
 
         self._progress(0, 1, phase)
         limit = partial(allowance, self._options.search_seconds)
-        return Tools(solved, limit, self._options.cache, self._options.seed)
+        return Tools(solved, limit, self._options.cache, self._options.seed, hints)

@@ -9,7 +9,8 @@ from itertools import groupby, islice
 
 from msgspec.structs import replace
 
-from accordant.cache import Cache, RunCache
+from accordant.cache import Cache, RunCache, key_of
+from accordant.cache.hints import NO_HINTS, Hints
 from accordant.deadline import Deadline, time_left
 from accordant.finite.domains.collections import computed_sorts
 from accordant.finite.domains.integers import has_computed_values
@@ -48,6 +49,7 @@ lazy from accordant.inference.derived.timers import timer_facts
 lazy from accordant.modelcheck.bug_search import Search
 lazy from accordant.modelcheck.untimed import with_arming
 lazy from accordant.pipeline.proof.liveness_additions import AdditionSearch
+lazy from accordant.pipeline.proof.saved_additions import save_additions, saved_additions
 lazy from accordant.prove.counterexample import Context, CounterexampleFinder
 
 _ADDITIONS_SHARE = 0.5  # of the time that is left, for choosing additions
@@ -60,13 +62,14 @@ _WALK_WORK = 3.0  # for a random execution in which the goal is due, before the 
 @dataclass(frozen=True)
 class Tools:
     """How obligations are solved. `limit` gives each search its own deadline, so that a slow proof
-    does not use up their time. The `cache` and the `seed` are those of `solve`.
+    does not use up their time. The `cache`, the `seed` and the `hints` are those of `solve`.
     """
 
     solve: Callable[[Obligations, Effort], list[Answer]]
     limit: Callable[[], Deadline]
     cache: Cache | None
     seed: int
+    hints: Hints = NO_HINTS
 
 
 def prove(
@@ -105,10 +108,14 @@ def prove_as_it_is(
 def _unless_vacuous(
     model: Model, claim: Eventuality, proof: LivenessProof, tools: Tools
 ) -> LivenessProof:
-    deadline = tools.limit()
+    deadline, cache = tools.limit(), tools.cache or RunCache(None)
+    key = key_of("is due", model.without_instances, claim)
+    if cache.find(key, frozenset()) is not None:
+        return proof
     if not is_ever_due(model, claim, deadline):
         late = " in time" if deadline.remaining <= 0 else ""
         return LivenessProof(reason=f"no execution was found{late} in which the goal is still due")
+    cache.store(key, ())
     return proof
 
 
@@ -125,6 +132,10 @@ def _with_additions(
 
     A proof about calls mostly needs them, so they are tried before the solver's long attempts.
     """
+    for added in saved_additions(tools.hints, model, claim):
+        if not (again := _Check(model, claim, added, facts, tools, unproved)).unproved:
+            save_additions(tools.hints, added)
+            return again.result
     timers = Additions(lemmas=_unstated(model, claim))
     written = _Check(model, claim, timers, facts, tools, unproved)
     if written.has_unproved_additions:
@@ -138,6 +149,8 @@ def _with_additions(
     if added == Additions():
         return written.result_with(search.likely)
     longer = _Check(model, claim, added, facts, tools, unproved, stepwise=search.has_failed)
+    if longer.result.obligations:
+        save_additions(tools.hints, added)
     # A written step that fails with more hypotheses has failed without them too.
     if longer.fails_at_an_addition and written.result.obligations:
         return written.result
@@ -327,6 +340,7 @@ def _occurs(model: Model, claim: Eventuality, formula: Term, deadline: Deadline)
         linearizabilities=(),
     )
     search = Search(timed)
-    if search.novelty.violation(claim.name, min(_WALK_WORK, deadline.work_left / 4)):
-        return True  # it is not shown, so no engine need look for a shorter one
+    if found := search.novelty.find([claim.name], min(_WALK_WORK, deadline.work_left / 4)):
+        search.novelty.in_model(found)  # it is replayed, but not shown, so it need not be short
+        return True
     return isinstance(search.find_violation(claim.name, deadline.work_left), Reachable)

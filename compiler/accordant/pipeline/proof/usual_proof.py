@@ -10,7 +10,6 @@ from functools import cached_property
 
 from msgspec.structs import replace
 
-from accordant.cache import key_of
 from accordant.deadline import Deadline, OutOfTime, time_left
 from accordant.diagnostics import SpecError
 from accordant.inference.liveness.usual.queue import Queue, keyed_variables
@@ -28,6 +27,8 @@ lazy from accordant.inference.liveness.usual.gap import gap_of
 lazy from accordant.inference.liveness.usual.oracle import Failure
 lazy from accordant.inference.liveness.usual.outline import StepPrinter, found_step
 lazy from accordant.inference.liveness.usual.search import Argument, Search
+
+_KEY = ("steps",)
 
 _SEARCH_SHARE = 0.5
 """Of the time that is left, so much may go into the search."""
@@ -98,10 +99,9 @@ class UsualProof:
         self._is_tried = True
         if not (is_safe or self._never_raises(tools, unproved)):
             return None
-        key = key_of("usual argument", self._model.without_instances, self._claim)
-        stored = tools.cache.get(key, tuple[FoundStep, ...]) if tools.cache else None
-        if stored and (proof := self._checked(stored, tools, unproved)).obligations:
-            return proof
+        for steps in tools.hints.recall(_KEY, tuple[FoundStep, ...]):
+            if steps and (proof := self._checked(steps, tools, unproved)).obligations:
+                return proof
         argument = self.search()
         if argument is None or not argument.is_complete:
             return None
@@ -114,8 +114,6 @@ class UsualProof:
         if not proof.obligations:
             self._note_failure(argument, proof)
             return None
-        if tools.cache:
-            tools.cache.put(key, steps)
         return proof
 
     def _never_raises(self, tools: Tools, unproved: Collection[str]) -> bool:
@@ -128,9 +126,14 @@ class UsualProof:
     ) -> LivenessProof:
         try:
             claim = with_found_steps(self._model, self._claim, steps)
+        except ValueError as error:  # they were found for another version of the spec
+            return LivenessProof(reason=str(error))
+        try:
             proof = prove_as_it_is(self._model, claim, self._facts, tools, unproved)
         except SpecError as error:
             return LivenessProof(reason=error.diagnostics[0].message)
+        if proof.obligations:
+            tools.hints.remember(_KEY, steps)
         return replace(proof, found=steps)
 
     def _note_failure(self, argument: Argument, proof: LivenessProof) -> None:

@@ -11,6 +11,7 @@ from pathlib import Path
 from msgspec import structs
 lazy from accordant_common.workers.pool import WorkerPool
 
+from accordant.cache.hints import NO_HINTS
 from accordant.deadline import OutOfTime, budget, limited, time_left
 from accordant.describe.counterexamples.upgrade import labels, upgrade_execution
 from accordant.describe.proofs.verify import verification
@@ -29,7 +30,7 @@ from accordant.pipeline.proof.finishing import (
 from accordant.pipeline.proof.stages.of_upgrade import attempt
 from accordant.pipeline.sizes import checked_sizes
 from accordant.pipeline.spec_run import SpecRun
-from accordant.pipeline.upgrades.plan import Plan
+from accordant.pipeline.upgrades.plan import Plan, version_section
 from accordant.pipeline.upgrades.verdicts import Checked, notes_on
 from accordant.prove.lemmas.declaration import Declaration
 from accordant.prove.observer import Observer
@@ -65,7 +66,11 @@ def check_upgrade(
         status, sizes = checked.new.status, checked_sizes(plan.new.model, settings)
         if status == "nothing claimed" or not EXIT_CODES[status] or checked.new.open_claims:
             options = replace(
-                options_of(cached, run.pool), instances=False, sizes=sizes, needs_texts=True
+                options_of(cached, run.pool),
+                instances=False,
+                sizes=sizes,
+                needs_texts=True,
+                hints=run.hints,
             )
             _check(replace(run, settings=cached), checked, options, stages)
     checked.seconds = time.monotonic() - start
@@ -92,6 +97,7 @@ def _check(
         marked = any(claim.marks for claim in one.model.linearizabilities)  # lemmas may need them
         # It may violate a claim that the new version has dropped, and its lemmas are still needed.
         alone = replace(options, objects=marked, vacuity=False, sizes=(), stops_at_bugs=False)
+        alone = replace(alone, hints=options.hints.within(version_section(one)))
         with timed("old versions"):
             checked.old.append(stages(one, alone, Observer(call.advance), seconds))
         if (execution := _forbidden(checked.old[-1], checked.new)) is not None:
@@ -108,9 +114,8 @@ def _check(
             pair = limited(None, partial(compose, [old[index]], old[index + 1], "rolling"))
         except Incompatible:
             return False
-        return (
-            attempt(pair, replace(options, objects=False), seconds, call.advance).execution is None
-        )
+        earlier = replace(options, objects=False, hints=NO_HINTS)
+        return attempt(pair, earlier, seconds, call.advance).execution is None
 
     def earlier(mode: Mode) -> Iterator[Mode]:
         for index, declared in enumerate(plan.earlier):

@@ -5,6 +5,7 @@ from difflib import get_close_matches
 from itertools import pairwise
 from pathlib import Path
 
+from accordant_common.text_files import printable
 lazy from accordant_runtime.load import load
 
 from accordant.diagnostics import Code, Diagnostic, Diagnostics, SpecError
@@ -64,6 +65,11 @@ def plan_of(new: Compiled, settings: UpgradeSettings) -> Plan | None:
             )
     modules = any(path.suffix == ".py" for path in paths)
     return Plan(old, new, settings.mode or _declared(new, old[-1]), modules)
+
+
+def version_section(old: Compiled) -> str:
+    """Return the section of the proof file for an earlier version."""
+    return f"version {printable(Path(old.source.path).name)}"
 
 
 def _declared(new: Compiled, old: Compiled) -> Mode | None:

@@ -27,6 +27,7 @@ digest of its definition. Variables are numbered. So two equal texts are the sam
 model, and a text can be the key of a cached proof.
 """
 
+import re
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from hashlib import sha256
@@ -71,6 +72,8 @@ from accordant.model.term import (
 
 _OPERATORS: Final = {"+": "+", "-": "-", "*": "*", "//": "div", "%": "mod"}
 """A divisor is positive, so `div` and `mod` round down as Python does."""
+
+_QUOTED: Final = re.compile(r"\|[^|]*\|")
 
 
 @dataclass(frozen=True, slots=True)
@@ -131,7 +134,9 @@ class LightEncoding:
             if isinstance(one, MapSort) and one.value is None
         }
         """The sorts of the sets inside other values, each with the columns of its elements."""
-        self._declared: set[str] = set()
+        self._declared: dict[str, str] = {}
+        """The command that declares each name."""
+        self._needed: dict[str, tuple[str, ...]] = {}
         self._sorts: dict[Sort, str] = {BOOL: "Bool", INT: "Int"}
         self._symbols: dict[Symbol, str] = {}
 
@@ -141,6 +146,17 @@ class LightEncoding:
         """Write a formula whose free variables have `names`, as it is after some `updates`."""
         uses = _Uses(updates)
         return uses.of(self._term(term, names, 0, uses))
+
+    def needed_for(self, texts: Iterable[str]) -> list[str]:
+        """Return only the declarations that some texts need, in an order that these determine."""
+        return [*dict.fromkeys(command for text in texts for command in self._commands(text))]
+
+    def _commands(self, text: str) -> tuple[str, ...]:
+        if text not in self._needed:
+            own = dict.fromkeys(map(self._declared.__getitem__, _QUOTED.findall(text)))
+            parts = (part for one in own if one != text for part in (*self._commands(one), one))
+            self._needed[text] = tuple(dict.fromkeys(parts))
+        return self._needed[text]
 
     def parameters(self, action: Action | None) -> dict[Var, str]:
         """Return a constant for each parameter of an action."""
@@ -354,6 +370,7 @@ class LightEncoding:
             name = f"|enum {_escaped(sort.name)} {digest(*(e.name for e in elements))[:32]}|"
             cases = " ".join(f"({_element(name, element)})" for element in elements)
             self._declare(name, f"(declare-datatypes (({name} 0)) (({cases})))")
+            self._declared |= {_element(name, one): self._declared[name] for one in elements}
         self._sorts[sort] = name
         return name
 
@@ -365,7 +382,7 @@ class LightEncoding:
 
     def _declare(self, name: str, command: str) -> None:
         if name not in self._declared:
-            self._declared.add(name)
+            self._declared[name] = command
             self.declarations.append(command)
 
 

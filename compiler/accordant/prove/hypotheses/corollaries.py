@@ -51,11 +51,25 @@ class Corollaries:
             (proof,) = self._solve(work, "normal")
             if advise is not None and not isinstance(proof.outcome, Proved):
                 (proof,) = self._solve(advise(work), "normal")
-            if isinstance(proof.outcome, Proved):
-                self._derived.add(name)
-                own = (goal for goal in goals if goal.obligation.name == name)
-                found |= {goal: replace(proof, goal=goal, corollary=True) for goal in own}
+            found |= self._answers(proof, goals)
         return found
+
+    def again(self, goals: Sequence[Goal], names: Set[str]) -> dict[Goal, Answer]:
+        """Return answers for the goals of some properties, whose derivations have hints."""
+        found: dict[Goal, Answer] = {}
+        claims = sorted(self._work.model.properties, key=lambda claim: claim.kind != "safety")
+        for name in (claim.name for claim in claims if claim.name in names):
+            work = consequence(self._work, name).assuming(self._work.names - self._derived)
+            (proof,) = self._solve(work, "none")
+            found |= self._answers(proof, goals)
+        return found
+
+    def _answers(self, proof: Answer, goals: Sequence[Goal]) -> dict[Goal, Answer]:
+        if not isinstance(proof.outcome, Proved):
+            return {}
+        self._derived.add(name := proof.obligation.name)
+        own = (goal for goal in goals if goal.obligation.name == name)
+        return {goal: replace(proof, goal=goal, corollary=True) for goal in own}
 
     def derive(self, answers: list[Answer], refuted: Set[str], effort: Effort) -> None:
         """Replace, in place, the open answers of each property that follows from the others."""

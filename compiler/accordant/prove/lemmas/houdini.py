@@ -4,11 +4,15 @@ All open obligations go to `solve` together, so that workers can share them. See
 loop. At its end every remaining obligation has a proof from remaining properties alone.
 """
 
-from collections.abc import Callable, Sequence, Set
+from collections.abc import Callable, Iterable, Iterator, Sequence, Set
 from dataclasses import dataclass, replace
 
+from msgspec import structs
+
+from accordant.cache import key_of
 from accordant.deadline import OutOfTime, time_left
-from accordant.model.system import Model
+from accordant.model.system import Assertion, Model
+from accordant.model.term import FALSE
 from accordant.prove.counterexample import Context, CounterexampleFinder
 from accordant.prove.goals import Goal
 from accordant.prove.hypotheses.used_assumptions import work_of
@@ -31,13 +35,14 @@ class Filtered:
     """The candidates that were `kept`. They prove the other claims, unless some have `failed`.
 
     `obligations` counts those that needed a solver, now or in an earlier run. `proofs` are their
-    results.
+    results, and `phases` has for each the number of its model.
     """
 
     kept: frozenset[str]
     failed: tuple[Obligation, ...]
     obligations: int
     proofs: tuple[ObligationResult, ...] = ()
+    phases: tuple[int, ...] = ()
 
 
 class Houdini(Fixpoint[str, Goal]):
@@ -87,21 +92,24 @@ class Houdini(Fixpoint[str, Goal]):
                 if failed and not finish:
                     break
                 if index == len(parts):
-                    parts.append(self._part(*others[index - 1]))
+                    parts.append(self._part(index, *others[index - 1]))
                 parts[index]._filter(finish)
                 if parts[index]._has_given_up:
                     return Filtered(frozenset(), tuple(failed.values()), 0)
         count = sum(len(part._answers) for part in parts)
-        proofs = tuple(
-            ObligationResult(a.obligation, a.outcome, a.seconds, a.depends_on)
-            for part in parts
+        proved = [
+            (number, ObligationResult(a.obligation, a.outcome, a.seconds, a.depends_on))
+            for number, part in enumerate(parts)
             for a in part._answers.values()
             if isinstance(a.outcome, Proved)
-        )
-        return Filtered(self._candidates - self._dropped, tuple(failed.values()), count, proofs)
+        ]
+        proofs, phases = tuple(one for _, one in proved), tuple(number for number, _ in proved)
+        kept = self._candidates - self._dropped
+        return Filtered(kept, tuple(failed.values()), count, proofs, phases)
 
-    def _part(self, model: Model, is_goal: Callable[[str], bool]) -> Houdini:
-        part = Houdini(model, self._candidates, self._options, self._progress, self._is_refuted)
+    def _part(self, number: int, model: Model, is_goal: Callable[[str], bool]) -> Houdini:
+        options = replace(self._options, hints=self._options.hints.in_phase(number))
+        part = Houdini(model, self._candidates, options, self._progress, self._is_refuted)
         part._dropped = self._dropped
         part._failed = self._failed
         part._answers = {
@@ -157,10 +165,30 @@ class Houdini(Fixpoint[str, Goal]):
     def excludes(self, names: Set[str]) -> bool:
         """Whether the properties show that one of these actions is never enabled."""
         work = self._current()
-        goals = tuple(exclusion(work, a) for a in work.model.actions if a.name in names)
-        return any(
-            map(_holds, self._solve([Answer(t, NOT_ASKED, (), 0.0) for t in goals], "normal"))
-        )
+        goals = (exclusion(work, a) for a in work.model.actions if a.name in names)
+        open_ = [Answer(goal, NOT_ASKED, (), 0.0) for goal in goals]
+        cache = self._options.cache
+        dropped = [one.name in self._dropped for one in self._model.properties]
+        key = key_of("not excluded", self._model.without_instances, dropped, {*names})
+        if not open_ or (cache is not None and cache.find(key, frozenset()) is not None):
+            return False
+        is_excluded = any(map(_holds, self._solve(open_, "normal", self._enabled)))
+        if cache is not None and not is_excluded and time_left() > 0:
+            cache.store(key, ())
+        return is_excluded
+
+    def _enabled(self, exclusions: Iterable[Obligation]) -> Iterator[Obligation]:
+        """Yield those whose action is enabled in some state that has all remaining properties."""
+        context = self._remaining_finder().context
+        actions = {action.name: action for action in self._model.actions}
+        for one in exclusions:
+            assert one.action is not None
+            never = (Assertion(one.name, FALSE),)
+            action = structs.replace(actions[one.action.name], assertions=never)
+            model = structs.replace(context.model, actions=(action,))
+            finder = CounterexampleFinder(Context(model, context.hypotheses, self._axioms))
+            if any(finder.failing([Obligation("assertion", one.name, action)])):
+                yield one
 
     def _failures(self, open_: Sequence[Goal]) -> list[Goal]:
         """Return obligations to give up on; those that more effort proves get their new answers.

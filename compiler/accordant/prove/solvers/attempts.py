@@ -88,12 +88,25 @@ class Attempt(NamedTuple):
         """Whether Z3 sees no quantifiers. Functions are then functions, and so `total`."""
         return self.engine in ("model-based", "blocking")
 
+    @property
+    def name(self) -> str:
+        """What the engine is given besides hypotheses, as a proof file says it."""
+        defaults = self._field_defaults.items()
+        options = (
+            option if value is True else f"{option} {value:d}"
+            for option, default in defaults
+            if (value := getattr(self, option)) != default and option not in _OF_THE_TABLE
+        )
+        return ", ".join((f"{self.engine} {self.budget}", *options))
+
     def is_part_of(self, effort: Effort) -> bool:
         """Whether an effort makes this attempt."""
         if effort == "z3 only":
             return "normal" in self.efforts and not self.is_model_based
         return effort in self.efforts
 
+
+_OF_THE_TABLE: Final = ("when", "movable", "repeated")
 
 MINIMAL: Final[tuple[Effort, ...]] = ("minimal",)
 NORMAL: Final[tuple[Effort, ...]] = ("normal", "high", "highest")

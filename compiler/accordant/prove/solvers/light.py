@@ -14,7 +14,7 @@ Needed by benchmarks/rounds/certificates.accord, in a quick round.
 from collections.abc import Iterable, Mapping, Sequence, Set
 from dataclasses import dataclass, replace
 from functools import cached_property
-from typing import Final
+from typing import Final, NamedTuple
 
 from accordant.cache import Cache
 from accordant.deadline import Deadline
@@ -49,6 +49,13 @@ character before it makes any instance, so a fixed budget would go to reading a 
 
 _HARD: Final = "proved by the other engines"
 """In the cache, a core with only this says that the proof is filed under the obligation's task."""
+
+
+class Tactic(NamedTuple):
+    """So many steps of E-matching, which may be followed by model-based instantiation."""
+
+    steps: int
+    is_model_based: bool
 
 
 @dataclass(frozen=True, slots=True)
@@ -154,6 +161,39 @@ class Light:
         status, core = self._by_matching(goal, self._hypotheses(goal, usable), deadline)
         return core if status == "unsat" else None
 
+    def alone(
+        self, goal: Goal, names: Sequence[str], how: Tactic, seed: int, deadline: Deadline
+    ) -> tuple[frozenset[str], int] | None:
+        """Return a core and the solver's steps, if the named hypotheses prove a goal.
+
+        The query has a context of its own, with only the declarations that it needs.
+        """
+        hypotheses = self._only(goal, names)
+        query, given = self._query(goal), frozenset[str]()
+        if not how.is_model_based and (broken := self._assuming_own(goal, hypotheses)):
+            query, given = broken, frozenset((goal.obligation.name,))
+        texts = [one.formula.text for one in hypotheses]
+        solver = LightSolver(self._encoding.needed_for((*query.facts, *texts)), seed)
+        steps = max(how.steps, _STEPS_PER_CHARACTER * sum(map(len, texts)))
+        answer = solver.check(
+            query.facts, texts, steps, deadline.seconds_left, model_based=how.is_model_based
+        )
+        core = given.union(hypotheses[position].name for position in answer.core)
+        return (core, answer.steps) if answer.status == "unsat" else None
+
+    def label(self, goal: Goal, names: Sequence[str]) -> str:
+        """Return a digest of a goal and of the named hypotheses."""
+        return digest(self._query(goal).label, *(one.digest for one in self._only(goal, names)))
+
+    def symbols(self, goal: Goal, names: Set[str]) -> set[Symbol]:
+        """Return the symbols of a goal and of the named hypotheses, the rigid ones too."""
+        question = goal.question
+        terms = [question.goal, *question.assumed, *(self._sources.get(n, TRUE) for n in names)]
+        terms += (one.formula for one in self._given_axioms if one.name in names)
+        terms += (question.action.guard,) if question.action else ()
+        terms += (one.value for one in question.updates if one.symbol in symbols_of(question.goal))
+        return set[Symbol]().union(*map(symbols_of, terms))
+
     def relevant(self, goal: Goal, usable: Set[str]) -> frozenset[str]:
         """Return those of some properties that can matter to a goal."""
         own = self._sources.get(goal.obligation.name, TRUE)
@@ -170,13 +210,15 @@ class Light:
     def _by_matching(
         self, goal: Goal, hypotheses: Sequence[_Hypothesis], deadline: Deadline
     ) -> tuple[str, frozenset[str]]:
-        """Try E-matching. The `breakage` of a property assumes it, so it is then in the core."""
-        name = goal.obligation.name
-        own = self._properties.get(name)
-        if any(one is own for one in hypotheses) and (query := self._breakage(goal)) is not None:
+        if (query := self._assuming_own(goal, hypotheses)) is not None:
             status, core = self._check(query, hypotheses, deadline, model_based=False)
-            return status, core | {name}
+            return status, core | {goal.obligation.name}
         return self._check(self._query(goal), hypotheses, deadline, model_based=False)
+
+    def _assuming_own(self, goal: Goal, hypotheses: Sequence[_Hypothesis]) -> _Query | None:
+        """Return the `breakage` of a property. It assumes the property, which joins the core."""
+        own = self._properties.get(goal.obligation.name)
+        return self._breakage(goal) if any(one is own for one in hypotheses) else None
 
     def _check(
         self,
@@ -247,6 +289,12 @@ class Light:
             return self._axioms
         names = sorted(self._properties.keys() & usable, key=self._positions.__getitem__)
         return [*self._axioms, *(self._properties[name] for name in names)]
+
+    def _only(self, goal: Goal, names: Sequence[str]) -> list[_Hypothesis]:
+        """Return the named axioms, and then the named properties in the order of the names."""
+        axioms = sorted((one for one in self._axioms if one.name in names), key=lambda a: a.name)
+        known = (name for name in names if goal.inductive and name in self._properties)
+        return [*axioms, *(self._properties[name] for name in known)]
 
     def _query(self, goal: Goal) -> _Query:
         if goal not in self._queries:

@@ -33,13 +33,15 @@ class Answer(NamedTuple):
 
     status: Literal["unsat", "sat", "saturated", "unknown"]
     core: tuple[int, ...] = ()
+    steps: int = 0
 
 
 class LightSolver:
     """Answers queries over a growing list of declarations."""
 
-    def __init__(self, declarations: Sequence[str]) -> None:
+    def __init__(self, declarations: Sequence[str], seed: int = 0) -> None:
         keep_memory()
+        self._seed = seed
         self._declarations = declarations
         self._declared = 0
         self._context = z3.Context()
@@ -64,6 +66,7 @@ class LightSolver:
         solver = None if model_based else self._idle
         if solver is None:
             solver = z3.SimpleSolver(ctx=self._context)
+            solver.set("random_seed", self._seed)
         milliseconds = max(1, int(1000 * min(seconds, _LONGEST)))
         solver.set("rlimit", steps, "timeout", milliseconds, "mbqi", model_based)
         if model_based:
@@ -86,14 +89,14 @@ class LightSolver:
         switches = (z3.Ast * len(switched))(*(switch.as_ast() for switch, _ in switched))
         answer = z3.Z3_solver_check_assumptions(context, solver.solver, len(switched), switches)
         count = solver.statistics().get_key_value("rlimit count")  # that of the whole context
-        spend(_QUERY_WORK + _STEP_WORK * min(steps, abs(count - self._steps)))
-        self._steps = count
+        taken, self._steps = min(steps, abs(count - self._steps)), count
+        spend(_QUERY_WORK + _STEP_WORK * taken)
         if answer == z3.Z3_L_FALSE and not switched:
-            return Answer("unsat")
+            return Answer("unsat", (), taken)
         if answer == z3.Z3_L_FALSE:
             core = {switch.get_id() for switch in solver.unsat_core()}
             used = (n for n, (switch, _) in enumerate(switched) if switch.get_id() in core)
-            return Answer("unsat", tuple(used))
+            return Answer("unsat", tuple(used), taken)
         if answer == z3.Z3_L_TRUE:
             return Answer("sat")
         return Answer("saturated" if "incomplete" in solver.reason_unknown() else "unknown")

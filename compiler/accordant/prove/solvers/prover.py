@@ -42,6 +42,9 @@ _STEP_WORK: Final = 3e-7
 _WHY: Final = dict.fromkeys(("canceled", "max. resource limit exceeded"), "too many steps")
 """Z3's reasons for giving up, where they would mislead."""
 
+_WITHOUT_MAPS: Final = "without maps, "
+"""Begins the name of an attempt that had no laws of maps."""
+
 _PRODUCTS: Final = (
     "it does not follow from what the solver knows of a product of two variables: its sign, the "
     "factors 0 and 1, and that equal factors give equal products. A division by a variable "
@@ -123,12 +126,29 @@ class Prover:
         if self._without_maps and (part := self._without_maps[0].task(task)):
             found = self._without_maps[1].prove(part, effort, cores, deadline, without, failed)
             if found.status == "unsat":
-                return found
+                return replace(found, attempt=_WITHOUT_MAPS + found.attempt)
         for left_out in dict.fromkeys((self._selector.unhinted(task), frozenset[str]())):
             found = self._prove(task, effort, cores, left_out, without, deadline, failed)
             if found.status in ("unsat", "late"):
                 break
         return replace(found, seconds=time.process_time() - start)
+
+    def repeat(self, task: Task, name: str, seconds: float) -> frozenset[str] | None:
+        """Make the attempt of a name with all hypotheses, and return the core of its proof.
+
+        A name can only select a row of the task's own table, so it is as sound as that row.
+        """
+        if name.startswith(_WITHOUT_MAPS):
+            if not (self._without_maps and (part := self._without_maps[0].task(task))):
+                return None
+            return self._without_maps[1].repeat(part, name.removeprefix(_WITHOUT_MAPS), seconds)
+        row = next((row for row in TABLES[self.table(task)] if row.name == name), None)
+        usable = self._selector.usable(task)
+        if row is None or not self._applies(row._replace(when=""), task, usable, hinted=False):
+            return None
+        usable = self._selector.direct(usable) if row.engine == "direct" else usable
+        outcome = self._engines.run(task, usable, row, min(seconds, LONGEST))
+        return outcome.core if outcome.status == "unsat" else None
 
     def _prove(
         self,
@@ -215,7 +235,9 @@ class Prover:
             if outcome.status == "unsat":
                 if attempt.movable:
                     self._worked[_action(task)] = self._worked[task.obligation.name] = attempt
-                return Finding("unsat", outcome.core, "", 0.0)
+                axioms = self._theory.axioms if attempt.engine == "direct" else ()
+                given = frozenset(one.name for one in (*axioms, *hypotheses))
+                return Finding("unsat", outcome.core, "", 0.0, attempt=attempt.name, given=given)
             # One that the clock has ended may yet succeed.
             if deadline.seconds_left > 0:
                 failed[memo] = outcome.status, outcome.why

@@ -169,8 +169,8 @@ def addition_lines(failure: Failure | None, margin: str = "") -> Iterator[str]:
 
 def _status(report: Verification, failure: Failure) -> Iterator[Block]:
     nodes = sorted(_with_joined_outlines(report.graph), key=_importance)
-    every = (*report.properties, *report.linearizabilities, *report.liveness, *report.scenarios)
-    unchecked = [one.name for one in every if one.cause == "not_checked"]
+    kinds = report.properties, report.linearizabilities, report.liveness, report.scenarios
+    unchecked = [one.name for kind in kinds for one in kind if one.cause == "not_checked"]
     yield Block("proved", [*_proved(report, nodes)] or ["nothing"] * (not unchecked), 2, ",")
     if lines := sorted({one.place.line for one in report.depends_on_assumptions}):
         yield Block("assuming", [f"line {line}" for line in lines], 1, ",")

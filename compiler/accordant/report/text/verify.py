@@ -349,9 +349,9 @@ def _model_checked(document: Verification, one: ModelChecked, details: bool) -> 
 
 
 def _scenario(one: Scenario) -> Iterator[str]:
-    if one.execution is not None:
+    if one.status == "happens":
         violates = "" if one.violates is None else f", and violates {one.violates}"
-        yield f"{one.name:<42} happens ({plural(len(one.execution.steps), 'step')}){violates}"
+        yield f"{one.name:<42} happens ({plural(one.steps or 0, 'step')}){violates}"
     elif one.status == "unknown":
         yield f"{one.name:<42} unknown: {one.reason}"
     else:

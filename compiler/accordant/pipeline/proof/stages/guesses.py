@@ -1,4 +1,4 @@
-"""Whole proofs that cost little to guess: those of earlier runs.
+"""Whole proofs that cost little to guess: those of the proof file, and of earlier runs.
 
 A guess counts only if it proves every property. One that fails leaves no trace in the report.
 """
@@ -6,11 +6,11 @@ A guess counts only if it proves every property. One that fails leaves no trace 
 from collections.abc import Sequence
 
 from accordant.diagnostics import SpecError
+from accordant.model.claims import selects_all
 from accordant.model.system import Model
 from accordant.options.stages import Stage
 from accordant.pipeline.proof.claims import try_claims
 from accordant.pipeline.proof.declarations import (
-    claim_names,
     extended,
     keep,
     stored,
@@ -24,6 +24,19 @@ from accordant.prove.lemmas.declaration import Declaration
 from accordant.prove.quorums.facts import prove_facts
 from accordant.verdict import FactProved, Report
 lazy from accordant.inference.derived.stating import rewritten
+
+
+def saved_proof(state: SpecState) -> None:
+    """Replay the proof file. The first obligation that needs the prover's search ends this."""
+    if (saved := state.saved) is None or (saved.inferred and not state.uses_inferred):
+        return
+    if saved.lemmas and not selects_all(state.one.model, state.options.only):
+        return  # a selection would assume them, and not prove them
+    state.progress(0, 1, "replaying the proof file")
+    lemmas = _as_they_read(state, saved.lemmas)
+    guess = (_inferred if saved.inferred else _derived)(state, lemmas, Until.UNSAVED)
+    if guess is not None and not (lemmas and _has_dead_action(guess)):
+        _accept(state, guess)
 
 
 def cached_lemmas(state: SpecState) -> None:
@@ -41,9 +54,7 @@ def cached_lemmas(state: SpecState) -> None:
     if state.is_decided or has_liveness_proof or not state.last.has_claims_of(state.one):
         return
     guess = state.postponed = _with_last_lemmas(state)
-    if guess is None or not _uses_lemmas(guess.report):
-        return
-    if all(finding.kind != "dead_action" for finding in guess.report.findings):
+    if guess is not None and _uses_lemmas(guess.report) and not _has_dead_action(guess):
         _accept(state, guess)
 
 
@@ -62,7 +73,7 @@ def earlier_lemmas(state: SpecState) -> tuple[Declaration, ...]:
     is_wanted = state.uses_inferred and Stage.LAST_RUN not in state.options.skipped
     if not (is_wanted and last.inferred) or any(lemma.is_auxiliary for lemma in last.lemmas):
         return ()
-    spec, lemmas = with_those_that_compile(state.one, _last_lemmas(state))
+    spec, lemmas = with_those_that_compile(state.one, _as_they_read(state, last.lemmas))
     facts = prove_facts(spec.model, state.options.cache)
     false = {fact.name for fact in facts if not isinstance(fact.verdict, FactProved)}
     return tuple(lemma for lemma in lemmas if lemma.name not in false)
@@ -70,25 +81,28 @@ def earlier_lemmas(state: SpecState) -> tuple[Declaration, ...]:
 
 def try_inferred(state: SpecState, lemmas: Sequence[Declaration]) -> None:
     """End the proof if some inferred lemmas complete it."""
-    _accept(state, _inferred(state, lemmas))
+    if tuple(lemmas) not in state.tried:
+        state.tried.add(tuple(lemmas))
+        _accept(state, _inferred(state, lemmas, Until.FAILURE))
 
 
 def _with_last_lemmas(state: SpecState) -> Guess | None:
     last = state.last
-    # `build` has no `search`. Its modules name the assumptions used, whatever ran before.
-    is_wanted = last.sufficed and (last.inferred or state.options.search)
-    if not is_wanted or last.lemmas in state.tried:
+    if not last.sufficed or last.lemmas in state.tried:
         return None
     state.progress(0, 1, "trying the lemmas of the last run")
-    lemmas = _last_lemmas(state)
-    guess = _inferred(state, lemmas) if last.inferred else _derived(state, lemmas)
-    state.tried.add(last.lemmas)
-    return guess
+    lemmas = _as_they_read(state, last.lemmas)
+    if tuple(lemmas) in state.tried:
+        return None
+    state.tried |= {last.lemmas, tuple(lemmas)}
+    if not (last.inferred or (lemmas := with_those_that_compile(state.one, lemmas)[1])):
+        return None
+    return (_inferred if last.inferred else _derived)(state, lemmas, Until.FAILURE)
 
 
-def _last_lemmas(state: SpecState) -> list[Declaration]:
-    """Return the lemmas of the last run as they read now, without those that are of no use."""
-    lemmas = [*state.last.lemmas]
+def _as_they_read(state: SpecState, earlier: Sequence[Declaration]) -> list[Declaration]:
+    """Return earlier lemmas as they read now, without those that are of no use."""
+    lemmas = [*earlier]
     if any(lemma.term for lemma in lemmas):
         lemmas = [*rewritten(state.one.model, lemmas)]
     return [one for one in lemmas if one.text or (one.term and not state.options.needs_texts)]
@@ -100,14 +114,13 @@ def _accept(state: SpecState, guess: Guess | None) -> None:
         return
     if guess.inferred:
         keep(state.one.model, guess.lemmas, state.options.cache)
-    record(state.one, state.options.cache, guess.lemmas, inferred=guess.inferred)
+    if state.uses_inferred:
+        record(state.one, state.options.cache, guess.lemmas, inferred=guess.inferred)
+    state.verdicts.waits = True  # so far they were only told as early ones
     state.conclude(guess.report)
 
 
-def _inferred(state: SpecState, lemmas: Sequence[Declaration]) -> Guess | None:
-    if tuple(lemmas) in state.tried:
-        return None
-    state.tried.add(tuple(lemmas))
+def _inferred(state: SpecState, lemmas: Sequence[Declaration], until: Until) -> Guess | None:
     if state.options.needs_texts and not all(lemma.text for lemma in lemmas):
         return None
     try:
@@ -116,30 +129,32 @@ def _inferred(state: SpecState, lemmas: Sequence[Declaration]) -> Guess | None:
         return None
     if not _has_true_facts(state, model, lemmas):
         return None
-    found = try_claims(model, state.options, state.guessing, state.findings, Until.FAILURE)
+    found = try_claims(model, state.options, state.guessing, state.findings, until)
     if isinstance(found, Obstacle) or not is_proved(found):
         return None
     return Guess(with_inferred(found, lemmas), lemmas, inferred=True)
 
 
-def _derived(state: SpecState, earlier: Sequence[Declaration]) -> Guess | None:
-    state.tried.add(tuple(earlier))
+def _derived(state: SpecState, earlier: Sequence[Declaration], until: Until) -> Guess | None:
     spec, lemmas = with_those_that_compile(state.one, [*earlier])
-    if not lemmas or not _has_true_facts(state, spec.model, lemmas):
+    if not _has_true_facts(state, spec.model, lemmas):
         return None
-    found = try_with_derived(
-        spec, lemmas, state.options, state.guessing, state.findings, Until.FAILURE
-    )
+    found = try_with_derived(spec, lemmas, state.options, state.guessing, state.findings, until)
     if isinstance(found, Report) and is_proved(found):
         return Guess(found, lemmas, inferred=False)
     return None
 
 
 def _has_true_facts(state: SpecState, model: Model, lemmas: Sequence[Declaration]) -> bool:
-    """Whether the facts about quorums among some lemmas are proved."""
-    guessed = {fact.name for fact in model.facts}.intersection(claim_names(lemmas))
+    """Whether the facts among some lemmas are proved, and their quorums are well defined."""
+    names = {*(fact.name for fact in model.facts), *(quorum.name for quorum in model.quorums)}
+    guessed = names.intersection(lemma.name for lemma in lemmas)
     facts = prove_facts(model, state.options.cache) if guessed else ()
     return all(isinstance(fact.verdict, FactProved) for fact in facts if fact.name in guessed)
+
+
+def _has_dead_action(guess: Guess) -> bool:
+    return any(finding.kind == "dead_action" for finding in guess.report.findings)
 
 
 def _uses_lemmas(report: Report) -> bool:

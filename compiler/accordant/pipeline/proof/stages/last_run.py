@@ -14,6 +14,8 @@ from msgspec import Struct, structs
 
 from accordant.cache import Cache, key_of
 from accordant.frontend import Compiled
+from accordant.model.claims import names_of
+from accordant.model.stable_names import by_position
 from accordant.model.system import Model
 from accordant.model.term import Term
 from accordant.pipeline.proof.declarations import with_those_that_compile
@@ -54,6 +56,12 @@ def recall(one: Compiled, cache: Cache | None) -> LastRun:
     return found
 
 
+def of_saved(one: Compiled, lemmas: tuple[Declaration, ...]) -> LastRun:
+    """Return the record that the lemmas of a proof file stand for."""
+    inferred = not all(lemma.derived for lemma in lemmas)
+    return LastRun(lemmas, inferred=inferred, sufficed=True, names=_names(one))
+
+
 def _renamed(lemma: Declaration, old: str, new: str) -> Declaration:
     rename = partial(_NAME.sub, lambda word: new if word[0] == old else word[0])
     return replace(lemma, text=rename(lemma.text), term=rename(lemma.term))
@@ -88,12 +96,18 @@ def failed_obligations(one: Compiled, cache: Cache | None) -> frozenset[Key]:
 def record_proved(model: Model, cache: Cache | None, names: Set[str]) -> None:
     """Record that the cache has proofs of some claims, so that nobody searches for their bugs."""
     if cache is not None and names and not names <= (known := proved_claims(model, cache)):
-        cache.put(_proved_key(model), sorted(known | names))
+        stable = _stable_names(model)
+        cache.put(_proved_key(model), [stable[name] for name in stable if name in known | names])
 
 
 def proved_claims(model: Model, cache: Cache | None) -> frozenset[str]:
     """Return the claims of this very model that an earlier run has proved."""
-    return frozenset((cache and cache.get(_proved_key(model), list[str])) or ())
+    stored = (cache and cache.get(_proved_key(model), set[str])) or ()
+    return frozenset(name for name, stable in _stable_names(model).items() if stable in stored)
+
+
+def _stable_names(model: Model) -> dict[str, str]:
+    return by_position(names_of(model))
 
 
 @lru_cache(maxsize=1)

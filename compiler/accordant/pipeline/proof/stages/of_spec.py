@@ -16,6 +16,7 @@ from accordant.model.claims import selects_all
 from accordant.model.system import Model
 from accordant.options.stages import Stage
 from accordant.pipeline.proof.linearizable import with_objects
+from accordant.pipeline.proof.saved_lemmas import saved_lemmas
 from accordant.pipeline.proof.spec_findings import findings_of
 from accordant.pipeline.proof.stages import (
     guesses,
@@ -33,6 +34,7 @@ from accordant.verdict import TIME_RAN_OUT, Obligation, Report
 lazy from accordant.inference.advisor import needs
 
 ENGINES: Final[Sequence[Engine[SpecState]]] = (
+    Engine(Stage.SAVED, guesses.saved_proof),
     Engine(Stage.SCENARIOS, searches.scenarios, time=1 / 3),
     Engine(Stage.SEARCH, searches.first),
     Engine(Stage.CACHED, guesses.cached_lemmas),
@@ -64,6 +66,8 @@ def first_state(
     own = replace(options, cache=RunCache(options.cache))
     if not is_whole:
         own = replace(own, skipped=options.skipped | {Stage.QUORUM_FACTS})
+    last, lemmas = last_run.recall(one, options.cache), saved_lemmas(options.hints, one)
+    saved = None if lemmas is None else last_run.of_saved(one, lemmas)
     return SpecState(
         options=own,
         observer=observer,
@@ -71,7 +75,8 @@ def first_state(
         findings=findings_of(one, last_run.failed_obligations(one, options.cache)),
         one=one,
         verdicts=Verdicts(observer, waits=infer_seconds >= LEAST_SECONDS),
-        last=last_run.recall(one, options.cache),
+        last=saved if saved and saved.lemmas and not last.sufficed else last,
+        saved=saved,
     )
 
 

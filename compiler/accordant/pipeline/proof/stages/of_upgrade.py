@@ -17,11 +17,12 @@ from functools import cached_property, partial
 from itertools import pairwise, product
 from typing import TYPE_CHECKING, Final
 
-from msgspec import structs
+from msgspec import Struct, structs
 
 from accordant.deadline import OutOfTime, limited, time_left
 from accordant.diagnostics import Span, SpecError
 from accordant.lower.payloads import abstract as abstract_payloads
+from accordant.model.stable_names import by_position
 from accordant.model.system import Linearizability, Model, Requested
 from accordant.model.term import Symbol
 from accordant.modelcheck.background import BugSearch, Question
@@ -36,7 +37,7 @@ from accordant.modelcheck.linearizability import check as linearizability
 from accordant.modelcheck.novelty.search import NoveltySearch
 from accordant.modelcheck.trace_transfer import by_name, taken_again
 from accordant.options.stages import Stage
-from accordant.pipeline.proof.declarations import keep, stored
+from accordant.pipeline.proof.declarations import check_single
 from accordant.pipeline.proof.stages.inference import find
 from accordant.pipeline.proof.stages.scheduler import Engine, ProofState, run
 from accordant.prove.lemmas.declaration import Declaration, text_of
@@ -97,11 +98,32 @@ class Attempt:
     unfinished: tuple[tuple[Composed, Found], ...] = ()
 
 
+class _Saved(Struct, frozen=True, omit_defaults=True):
+    """The lemmas that a proof has `kept`, the `inferred` ones, and what a stop has `lost`.
+
+    A certificate may choose the same, so any choice is sound.
+    """
+
+    kept: tuple[str, ...]
+    inferred: tuple[tuple[str, str], ...] = ()
+    lost: tuple[str, ...] = ()
+    marks: bool = False
+
+
+_KEY: Final = ("candidates",)
+
+
+def section_of(composed: Composed) -> str:
+    """Return the section of the proof file for a mode. A certificate names its part the same."""
+    return ", then ".join(step.mode for step in composed.steps)
+
+
 def attempt(
     composed: Composed, options: VerifyOptions, seconds: float, progress: Progress
 ) -> Attempt:
     """Decide one mode. `seconds` are for inference."""
-    proof = _Proof(composed, options, progress)
+    hints = options.hints.within(section_of(composed))
+    proof = _Proof(composed, replace(options, hints=hints), progress)
     try:
         return limited(None, lambda: proof.decide(seconds))
     except OutOfTime:
@@ -184,9 +206,42 @@ class _Proof(ProofState):
     def _marks_hold(self) -> bool:
         """Whether the versions' invariants prove the linearization points too."""
         lemmas = self._composed.lemmas
-        return any(
+        return self._as_saved(marks=True) is not None or any(
             not self._filter(lemmas, lost, marks=True).failed for lost in self._losses(lemmas)
         )
+
+    @cached_property
+    def _stable_names(self) -> dict[str, str]:
+        return by_position(lemma.property.name for lemma in self._composed.lemmas)
+
+    def _as_saved(self, *, marks: bool) -> str | None:
+        """Prove the claims with only the candidates that an earlier proof has kept, and say how."""
+        composed, names = self._composed, self._stable_names
+        for saved in self.options.hints.recall(_KEY, _Saved):
+            if saved.marks != marks or (saved.inferred and not self.uses_inferred):
+                continue
+            lemmas = [one for one in composed.lemmas if names[one.property.name] in saved.kept]
+            more = [Declaration(*pair) for pair in saved.inferred]
+            if any(one.is_auxiliary for one in more):  # a composition has only invariants
+                continue
+            lost = frozenset(one for one in composed.model.symbols if one.name in saved.lost)
+            with suppress(SpecError, ValueError):
+                if more:
+                    check_single(more)
+                    composed.check_finite(text_of(more))
+                if not self._filter(lemmas, lost, more, marks=marks).failed:
+                    return _with(more) if more else self._how(lemmas)
+        return None
+
+    def _how(self, lemmas: Sequence[Lemma]) -> str:
+        if self._composed.steps[-1].mode == "stop":
+            return _BOTH if any(lemma.restricted for lemma in lemmas) else _MIGRATED
+        return _BOTH if any(lemma.origin == "old" for lemma in lemmas) else _NEW
+
+    def saved_proof(self) -> None:
+        """Prove the claims as an earlier proof did."""
+        if (how := self._as_saved(marks=False)) is not None:
+            self._conclude(self._proved(how))
 
     def _model_checked(self, claim: Linearizability, rest: Attempt) -> Attempt:
         """Add a claim of linearizability to the verdict on the `rest`."""
@@ -254,16 +309,6 @@ class _Proof(ProofState):
         if not (first := self._filter(lemmas, losses[0])).failed:
             old = {lemma.property.name for lemma in composed.lemmas if lemma.origin == "old"}
             self._conclude(self._proved(_NEW if old.isdisjoint(first.kept) else _BOTH))
-
-    def last_lemmas(self) -> None:
-        """Prove them with the invariants that an earlier run has inferred."""
-        composed = self._composed
-        remembered = stored(composed.model, self.options.cache) if self.uses_inferred else ()
-        for known, lost in product(remembered, self._own_losses):
-            with suppress(SpecError):
-                if not self._filter(composed.lemmas, lost, known).failed:
-                    self._conclude(self._proved(_with(known)))
-                    return
 
     def derived_lemmas(self) -> None:
         """Prove them with all candidates, and keep those that are inductive for inference."""
@@ -413,7 +458,13 @@ class _Proof(ProofState):
                 frozenset((*required, *filtered.kept)),
                 filtered.proofs,
                 abstract is not None,
+                frozenset(candidates) - filtered.kept,
+                filtered.phases,
             )
+            names = (one.property.name for one in lemmas if one.property.name in filtered.kept)
+            kept = tuple(map(self._stable_names.__getitem__, names))
+            inferred = tuple((one.name, one.text) for one in more)
+            self.options.hints.remember(_KEY, _Saved(kept, inferred, self._induction.lost, marks))
             if abstract is not None and self._stops:  # vacuity does not carry over
                 first_phase, _ = self._phases(self._forgetting(real, lost), self._induction.kept)
                 houdini = Houdini(first_phase, set(), self.options, self.progress)
@@ -458,7 +509,6 @@ class _Proof(ProofState):
         one = replace(one, model=model)
         found = find(one, self.options, self.progress, seconds)
         if found.complete and not self._filter(lemmas, lost, found.invariants).failed:
-            keep(self._composed.model, found.invariants, self.options.cache)
             return found.invariants
         self._open = replace(self._open, unfinished=(*self._open.unfinished, (one, found)))
         return None
@@ -481,8 +531,8 @@ class _Proof(ProofState):
 
 
 _ENGINES: Final[Sequence[Engine[_Proof]]] = (
+    Engine(Stage.SAVED, _Proof.saved_proof),
     Engine(Stage.WRITTEN, _Proof.written_proof),
-    Engine(Stage.LAST_RUN, _Proof.last_lemmas),
     Engine(Stage.SEARCH, _Proof.first_search),
     Engine(Stage.DERIVED, _Proof.derived_lemmas),
     Engine(Stage.SEARCH, _Proof.second_search),

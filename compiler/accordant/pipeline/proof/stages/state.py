@@ -96,13 +96,14 @@ class Guess(NamedTuple):
 class SpecState(ProofState):
     """The proof of `one` spec.
 
-    `last` is the record of the run before. `tried` has the sets of lemmas that were guessed in
-    vain. `report` is the best one so far.
+    `saved` is the record of the proof file, and `last` that of the run before, or else the same.
+    `tried` has the sets of lemmas that were guessed in vain. `report` is the best one so far.
     """
 
     one: Compiled
     verdicts: Verdicts
     last: LastRun
+    saved: LastRun | None = None
     tried: set[tuple[Declaration, ...]] = field(default_factory=lambda: {()})
     postponed: Guess | None = None
     """A proof with the last run's lemmas, which waits until the written one has been tried."""
