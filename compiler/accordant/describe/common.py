@@ -11,6 +11,7 @@ from msgspec import convert, to_builtins
 from accordant.describe.counterexamples.calls import title
 from accordant.diagnostics import Diagnostic, Severity, Span, SpecError
 from accordant.document import common as doc
+lazy from accordant.describe.handlers import handler_names
 lazy from accordant.frontend import Compiled
 lazy from accordant.model.system import Model
 lazy from accordant.verdict import DeepBound
@@ -25,9 +26,12 @@ class Header(TypedDict):
     diagnostics: list[doc.Diagnostic]
 
 
-def deep(bound: DeepBound | None) -> doc.DeepSearch | None:
+def deep(model: Model, bound: DeepBound | None) -> doc.DeepSearch | None:
     """Return how far novelty search has looked."""
-    return None if bound is None else convert(to_builtins(bound), doc.DeepSearch)
+    if bound is None:
+        return None
+    unreached = handler_names(model, bound.unreached)
+    return convert({**to_builtins(bound), "unreached": unreached}, doc.DeepSearch)
 
 
 def header(file: object, protocol: str, status: str, warnings: Iterable[Diagnostic] = ()) -> Header:

@@ -31,7 +31,7 @@ def exploration(
     return doc.Exploration(
         **common.spec_header(one, status),
         reason=unchecked(model, one.source.path, found, is_sized) or None,
-        deep=common.deep(found.deep),
+        deep=common.deep(model, found.deep),
         cautions=[caution] if is_sized and caution else [],
         sized=is_sized,
         ending=found.ending,

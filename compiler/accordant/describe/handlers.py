@@ -1,7 +1,7 @@
 """Handlers and branches that a check has not run, in words."""
 
 import re
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Iterable, Sequence
 from typing import Final
 
 from accordant.describe.counterexamples.calls import title
@@ -28,6 +28,12 @@ def handler_titles(model: Model, names: Collection[str]) -> list[str]:
     actions = [action for name, action in handlers(model).items() if name in names]
     written = [_with_line(action) for action in actions if title(model, action) is None]
     return written or [*dict.fromkeys(title(model, action) or "" for action in actions)]
+
+
+def handler_names(model: Model, names: Iterable[str]) -> list[str]:
+    """Return the names of some handlers; for the later steps of tasks, what the spec shows."""
+    actions = handlers(model)
+    return [*dict.fromkeys(title(model, actions.get(name)) or name for name in names)]
 
 
 def _with_line(action: Action) -> str:

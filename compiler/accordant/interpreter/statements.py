@@ -405,6 +405,9 @@ def _pick(node: tree.Pick, scope: Scope) -> Effect:
     written = node.domain
     name = written.name.text if isinstance(written, tree.NameExpression) else ""
     declared = None if name in scope.names else scope.spec.declared.get(name)
+    if name == "bool":
+        both = tuple(tree.BoolLiteral(value, written.span) for value in (False, True))
+        written = tree.SetExpression(both, written.span)
     is_type = isinstance(declared, tree.OrderedDeclaration | tree.CounterDeclaration)
     domain = None if is_type else elements(written, scope)
     type_ = scope.spec.named(name) if domain is None else domain.type.parts[0]

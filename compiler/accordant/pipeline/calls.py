@@ -41,10 +41,6 @@ class Warnings(str):
             return cls()
         return cls(render(list(diagnostics), color=False), render(list(diagnostics), color=True))
 
-    def with_notes(self, lines: str) -> Warnings:
-        """Return these warnings, followed by some lines."""
-        return Warnings(self + lines, self.colored + lines)
-
 
 @dataclass(frozen=True)
 class Extras:

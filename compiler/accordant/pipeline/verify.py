@@ -102,7 +102,7 @@ def verify_specs(
     with worker_pool(settings.workers) as pool:
         for one, plan, account, times in zip(compiled, plans, accounts, stopwatches, strict=True):
             warnings = Warnings.of(() if settings.previous else one.warnings)
-            call.begin(one.model.name, warnings.with_notes(one.scan_notes()))
+            call.begin(one.model.name, warnings)
             if not settings.only or selected(one.model, settings.only):
                 own = sized_for(one.model, settings, models)
                 run = SpecRun(one, own, call, pool, times, hints_of(one, settings))
@@ -166,7 +166,7 @@ def _document(
         with announcing_failures(call.warn), heuristic("the profile"):
             document = replace(document, profile=with_stages(document.profile, run.times))
 
-    extras = Extras(one.source, Warnings.of(warnings).with_notes(one.scan_notes()), stream.details)
+    extras = Extras(one.source, Warnings.of(warnings), stream.details)
     stream.ended = True
     call.report(document, extras)
     is_whole = not document.not_tried and all(f.kind != "failed_search" for f in document.findings)

@@ -43,6 +43,7 @@ class Context(ABC):
     `asks`: a question to the application may stand here. `sides`: the operands of the comparison
     that is being checked. `wildcards` collects a variable for each `_` inside a history's argument.
     `steps`: `old` may stand here. `proof`: so may `armed`, and `pending` on any link.
+    `expects`: this is in a scenario.
     """
 
     symbols: Symbols
@@ -54,6 +55,7 @@ class Context(ABC):
     wildcards: list[checked.Binding] | None = None
     steps: bool = False
     proof: bool = False
+    expects: bool = False
 
     @property
     def diagnostics(self) -> Diagnostics:

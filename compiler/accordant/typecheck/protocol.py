@@ -41,7 +41,11 @@ from accordant.typecheck.names.uses import Uses
 from accordant.typecheck.rules.active_domain import with_guards
 from accordant.typecheck.rules.finiteness import check_finiteness, uses_integers
 from accordant.typecheck.rules.lengths import check_lengths
-from accordant.typecheck.rules.neighbours import check_formula_counting, check_initial_counting
+from accordant.typecheck.rules.neighbours import (
+    check_formula_counting,
+    check_initial_counting,
+    with_named_literals,
+)
 from accordant.typecheck.tasks.names import with_call_type
 from accordant.typecheck.tasks.rules import check_declarations, check_fresh
 from accordant.typecheck.tasks.whole import Rewrite
@@ -556,6 +560,7 @@ class _ProtocolCheck:
             for p in declaration.parameters
         )
         body = Expressions(self.symbols, scope, Mode.FORMULA, None).check(declaration.body, BOOL)
+        body = with_named_literals(scope, body, "exists")
         check_formula_counting(body, self.diagnostics)
         self._open.pop()
         found = checked.Definition(
@@ -579,6 +584,7 @@ class _ProtocolCheck:
             steps = declaration.kind in ("safety", "invariant")
             place = Expressions(self.symbols, scope, Mode.FORMULA, None, steps=steps)
             body = place.check(declaration.body, BOOL)
+            body = with_named_literals(scope, body, "forall") if steps else body
             check_formula_counting(body, self.diagnostics)
             check_speaks_of_correct_nodes(self.symbols, body)
             proof = tuple(liveness_proofs.steps(place, body, declaration.proof, earlier))

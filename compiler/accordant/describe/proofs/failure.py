@@ -6,6 +6,7 @@ from dataclasses import dataclass
 
 from accordant.describe import common
 from accordant.describe.counterexamples.calls import part_of, title
+from accordant.describe.handlers import handler_names
 from accordant.describe.proofs.graph import Node, needed_by, proof_graph, results_of
 from accordant.describe.proofs.hidden_exists import hidden_exists
 from accordant.describe.proofs.late_effects import late_effects
@@ -162,7 +163,8 @@ def _unsearched(report: Report, search: NotReached | None) -> str:
     bounds = filter(None, (report.deep, None if search is None else search.deep))
     if (deep := max(bounds, key=lambda bound: bound.steps, default=None)) is None:
         return "There was no search for a bug in long executions."
-    return f"The search for a bug never ran {a_few(deep.unreached)}." if deep.unreached else ""
+    names = handler_names(report.model, deep.unreached)
+    return f"The search for a bug never ran {a_few(names)}." if names else ""
 
 
 def _priority(

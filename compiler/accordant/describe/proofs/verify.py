@@ -303,7 +303,7 @@ def _failure(report: Report, path: str) -> doc.Failure | None:
         relevant=shown,
         inference=report.inferred.reason or None,
         searched=None if search is None else search.bound,
-        checked=_searched(search),
+        checked=_searched(failure.model, search),
         not_violated=list(failure.searched),
         advice=failure.advice,
         command=failure.command,
@@ -361,10 +361,10 @@ def _relevant(model: Model, result: ObligationResult, text: str) -> doc.Relevant
     return convert(found, doc.Relevant, from_attributes=True)
 
 
-def _searched(search: object) -> doc.Searched | None:
+def _searched(model: Model, search: object) -> doc.Searched | None:
     if not isinstance(search, NotReached):
         return None
-    return doc.Searched([], [], common.deep(search.deep))
+    return doc.Searched([], [], common.deep(model, search.deep))
 
 
 def _explored(instances: Iterable[Explored]) -> list[doc.Explored]:
@@ -413,7 +413,7 @@ def _property(model: Model, result: PropertyResult) -> doc.Property:
         excluded_by=excluded_by(model, found),
         others=_alternatives(model, result),
         searched=None if found is None else found.bound,
-        checked=_searched(found),
+        checked=_searched(model, found),
         notes=_needs(model, found),
         witness=_witness(model, found),
         warnings=[f"its premise about {subject} never holds" for subject in result.unmet],
@@ -454,7 +454,10 @@ def _linearizable(model: Model, path: str, result: LinearizabilityResult) -> doc
     ]
     if checked.deep is not None:
         remarks.append(f"no counterexample in a deep search: {deep_text(checked.deep)}")
-    if isinstance(verdict, Possible) and (long := common.deep(verdict.histories)) is not None:
+    if (
+        isinstance(verdict, Possible)
+        and (long := common.deep(model, verdict.histories)) is not None
+    ):
         remarks.append(f"no counterexample in long random histories: {deep_text(long)}")
     if result.status in ("holds", "unknown") and marks is not None:
         why = "their obligation is not proved"
@@ -553,7 +556,7 @@ def _checked(
         provisos=claim.provisos if isinstance(claim, Eventuality) else "",
         witness=_witness(model, verdict),
         budget=verdict.budget or None if isinstance(verdict, Possible) else None,
-        deep=None if passed is None else common.deep(passed.probed),
+        deep=None if passed is None else common.deep(model, passed.probed),
         cautions=[*verdict.cautions] if isinstance(verdict, Possible) else [],
         sized=isinstance(verdict, Possible) and verdict.is_sized,
     )

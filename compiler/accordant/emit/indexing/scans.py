@@ -35,7 +35,8 @@ _COLLECTIONS = SetType | MapType | ListType
 class Scan(NamedTuple):
     """A read of all that is below `depth` keys of a variable, with the form that avoids it.
 
-    On a table of the application, it is the `query` of that search instead.
+    On a table of the application, it is the `query` of that search instead. A read that
+    `replaces` finds what an assignment has to delete.
     """
 
     variable: checked.Variable
@@ -43,6 +44,7 @@ class Scan(NamedTuple):
     span: Span
     advice: str
     query: Search | None = None
+    replaces: bool = False
 
 
 class Note(NamedTuple):
@@ -94,10 +96,12 @@ def scans(protocol: checked.Protocol) -> Iterator[Note]:
                 if scan := _on_mapped_table(read) if is_mapped else _on_own_table(read):
                     is_entry = scan.depth > (1 if scan.variable.grouped else 0)
                     found.setdefault((scan.variable.name, is_entry), scan)
-            for (name, entry), (_, _, span, advice, _) in found.items():
+            for (name, entry), (_, _, span, advice, _, replaces) in found.items():
                 place = span if span.source == role.span.source else role.span
                 part = f"an entry of `{name}`" if entry else f"`{name}`"
                 what = f"`{service}.{one.name}` scans {part}"
+                if replaces:
+                    what = f"`{service}.{one.name}` replaces {part} and reads what it had"
                 yield Note(service, name, place, f"{what}, so its cost grows with that; {advice}")
 
 
@@ -277,7 +281,8 @@ def _unindexed(
         ) and stored_entry(left) == (node.variable, node.keys):
             inner = [*node.keys, right]
         case checked.Assign(operator="set") if isinstance(node.value.type, _COLLECTIONS):
-            yield Scan(node.variable, len(node.keys), node.span, scan_advice.for_write(node))
+            advice = scan_advice.for_write(node)
+            yield Scan(node.variable, len(node.keys), node.span, advice, replaces=True)
         case checked.Assign() if field := _extended_field(node):
             yield Scan(node.variable, len(node.keys), node.span, scan_advice.for_field(field))
         case checked.Member(set=set_) | checked.Changed(operator="difference", value=set_):

@@ -8,6 +8,7 @@ from accordant.typecheck.context import Context
 from accordant.typecheck.mode import Mode
 from accordant.typecheck.names.mentions import mentions, nodes
 from accordant.typecheck.names.suggestions import listing
+from accordant.typecheck.rules.neighbours import with_named_literals
 from accordant.typecheck.tree import checked, walk
 from accordant.typecheck.tree.error_type import ERROR, agree, broken
 from accordant.typecheck.tree.types import RoleType, Type
@@ -43,7 +44,7 @@ def sent(place: Context, node: tree.SentExpression) -> checked.Expression:
     found, wildcards = event(place, node, subject)
     if not isinstance(subject, checked.Message):
         require_role(place, node, subject, found.sender)
-    return for_some(wildcards, found)
+    return for_some(wildcards, with_named_literals(place.scope, found, "exists"))
 
 
 def event(

@@ -18,8 +18,12 @@ from accordant.typecheck.environment.channels import handlers
 from accordant.typecheck.mode import Mode
 from accordant.typecheck.names.suggestions import listing, suggest_or_list
 from accordant.typecheck.names.symbols import Symbols
-from accordant.typecheck.rules.neighbours import check_formula_counting
-from accordant.typecheck.tree import checked
+from accordant.typecheck.rules.neighbours import (
+    check_formula_counting,
+    is_literal,
+    with_named_literals,
+)
+from accordant.typecheck.tree import checked, terms
 from accordant.typecheck.tree.error_type import ERROR, broken, failure
 from accordant.typecheck.tree.types import (
     BOOL,
@@ -42,7 +46,7 @@ _LITERALS = (checked.IntValue, checked.BoolValue, checked.EnumValue, checked.Loc
 
 def scenario(symbols: Symbols, declaration: tree.ScenarioDeclaration) -> checked.Scenario | None:
     """Return a scenario; None if it lacks what it can't be without."""
-    place = Expressions(symbols, symbols.scope(None), Mode.FORMULA, None)
+    place = Expressions(symbols, symbols.scope(None), Mode.FORMULA, None, expects=True)
     return _ScenarioCheck(symbols, declaration, place).run()
 
 
@@ -53,6 +57,7 @@ class _ScenarioCheck:
     place: Expressions
     nodes: dict[str, checked.Binding] = field(default_factory=dict)
     values: list[checked.Binding] = field(default_factory=list)
+    literals: list[checked.Expression] = field(default_factory=list)  # what some `values` equal
 
     def run(self) -> checked.Scenario | None:
         items = self.declaration.items
@@ -498,6 +503,12 @@ class _ScenarioCheck:
         )
         if plain and not any(isinstance(part, checked.Neighbour) for part in everything(value)):
             return value
+        expected = (one.what for one in self.declaration.items if isinstance(one, tree.Expected))
+        if is_literal(value) and not any(isinstance(what, tree.Name) for what in expected):
+            name = checked.Local(self.place.scope.anonymous("value", type_, node.span), node.span)
+            self.values.append(name.binding)
+            self.literals.append(terms.equals(name, value))
+            return name
         return self.place.error(
             Code.BAD_SCENARIO,
             f"this is not a value of type {type_} that a step can name",
@@ -530,9 +541,9 @@ class _ScenarioCheck:
         what = expected[0].what
         if isinstance(what, tree.Name):
             return self._violated(what)
-        formula = self.place.check(what, BOOL)
+        formula = with_named_literals(self.place.scope, self.place.check(what, BOOL), "exists")
         check_formula_counting(formula, self.symbols.diagnostics)
-        return formula
+        return terms.all_of((*self.literals, formula), formula.span) if self.literals else formula
 
     def _violated(self, name: tree.Name) -> str:
         known = {

@@ -63,8 +63,8 @@ def _variable(code: Expressions, name: tree.Name) -> Place | None:
     variable = own.get(name.text) or code.symbols.ghosts.get(name.text)
     if local is not None and variable is None:  # or else it was reported that it hides the variable
         message = f"`{name.text}` is bound in this handler and is immutable"
-        help_ = "only variables of the role can be assigned, and in a task or an operation also "
-        help_ += "the names that a `let` binds"
+        help_ = "only variables of the role can be assigned, and outside objects and migrations "
+        help_ += "also the names that a `let` binds"
         if local in code.scope.assignable:
             message = f"the local `{name.text}` can't be assigned in a `for` without `await`"
             help_ = "such a loop covers all elements at once: use `sum`, `any` or a comprehension"

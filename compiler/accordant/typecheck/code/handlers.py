@@ -171,8 +171,10 @@ class _HandlerCheck:
         reply_to = sender
         if event is None and node.event.kind == "message":
             reply_to = code.scope.anonymous("_", ERROR, node.event.span)
+        rebinds = not self.role.sequential  # an object is not rewritten
         kind = Sequential if node.asynchronous else Statements
-        body = kind(self.symbols, self.type, code, reply_to, event=event).block(node.body)
+        checker = kind(self.symbols, self.type, code, reply_to, event=event, rebinds=rebinds)
+        body = checker.block(node.body)
         if not node.asynchronous and not control.controls(body):
             body = finished(code.scope, self.symbols, guard, body, body)
         elif len(diagnostics.items) > mark:

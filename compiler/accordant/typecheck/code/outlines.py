@@ -10,8 +10,7 @@ from msgspec.structs import replace
 
 from accordant.syntax import tree
 from accordant.typecheck.context import Context
-from accordant.typecheck.rules import undefined
-from accordant.typecheck.rules.neighbours import check_formula_counting
+from accordant.typecheck.rules.neighbours import check_formula_counting, with_named_neighbours
 from accordant.typecheck.tree import checked, terms, walk
 from accordant.typecheck.tree.checked import Expression, Statement
 from accordant.typecheck.tree.types import BOOL
@@ -19,46 +18,9 @@ from accordant.typecheck.tree.types import BOOL
 
 def outline(place: Context, node: tree.Assert) -> checked.Assert:
     """Check `invariant F` or `end invariant`."""
-    formula = _with_named_neighbours(place, place.as_formula().check(node.condition, BOOL))
+    formula = with_named_neighbours(place.scope, place.as_formula().check(node.condition, BOOL))
     check_formula_counting(formula, place.diagnostics)
     return checked.Assert(formula, False, node.span, outline=True, ends=node.ends)
-
-
-def _with_named_neighbours(place: Context, formula: Expression) -> Expression:
-    """Turn `p(i + 1)` into `forall j: j = i + 1 implies p(j)`, for a counter `i`.
-
-    Code can compute with the next value of a counter, but a state invariant can only compare it.
-    """
-    bound = {binding for part in walk.everything(formula) for binding in walk.binders(part)}
-    for value in dict.fromkeys(_computed_neighbours(formula)):
-        parts = list(walk.everything(value))
-        is_local = any(isinstance(p, checked.Local) and p.binding in bound for p in parts)
-        is_partial = any(isinstance(p, checked.Content) for p in parts)
-        if is_local or is_partial or undefined.is_possible(value):
-            continue
-        name = checked.Local(place.scope.anonymous("next", value.type, value.span), value.span)
-        body = _replaced(formula, value, name)
-        formula = terms.for_all([name.binding], terms.implies(terms.equals(name, value), body))
-        bound.add(name.binding)
-    return formula
-
-
-def _computed_neighbours(node: Expression) -> Iterator[checked.Neighbour]:
-    """Yield the neighbours that are not one side of a comparison."""
-    if isinstance(node, checked.Neighbour):
-        yield node
-        return
-    parts = walk.parts(node)
-    if isinstance(node, checked.Compare):
-        parts = tuple(walk.steps(side)[0] for side in parts)
-    elif isinstance(node, checked.Call):
-        parts = (*node.arguments, node.value)
-    for part in parts:
-        yield from _computed_neighbours(part)
-
-
-def _replaced(formula: Expression, old: Expression, new: Expression) -> Expression:
-    return walk.rewritten(formula, lambda part: new if part == old else part)
 
 
 def is_outline(statement: Statement) -> bool:

@@ -4,12 +4,14 @@ Generated code must be able to find the value. In a set it looks; of an ordered 
 the least value above the bounds, which is why the condition has a fixed shape there.
 """
 
+from msgspec.structs import replace
+
 from accordant.diagnostics import Code, Span
 from accordant.syntax import tree
 from accordant.typecheck.claims import formulas
 from accordant.typecheck.names.mentions import names
 from accordant.typecheck.tree import checked
-from accordant.typecheck.tree.types import EnumType, OrderedType, RoleType
+from accordant.typecheck.tree.types import BOOL, EnumType, OrderedType, RoleType
 from accordant.typecheck.values.expressions import Expressions
 from accordant.typecheck.values.numerals import above
 
@@ -25,23 +27,18 @@ def pick(code: Expressions, node: tree.Pick) -> checked.Statement | None:
             type_ = code.symbols.types.named(name)
             if isinstance(type_, OrderedType):
                 return _above(code, node, type_)
+            if type_ == BOOL:
+                span = node.domain.span
+                both = tuple(tree.BoolLiteral(value, span) for value in (False, True))
+                return _from_set(code, replace(node, domain=tree.SetExpression(both, span)))
             if isinstance(type_, RoleType | EnumType):
                 return _from_set(code, node)
             code.pattern(node.pattern, type_)
             message = f"code can't pick an arbitrary value of {type_}"
-            _refuse(code, message, node.domain.span, _instead(node, name.text))
+            help_ = "pick from a set that the node has, or take the value from a message or request"
+            _refuse(code, message, node.domain.span, help_)
             return None
     return _from_set(code, node)
-
-
-def _instead(node: tree.Pick, type_name: str) -> str:
-    if type_name != "bool":
-        return "pick from a set that the node has, or take the value from a message or request"
-    name = node.pattern.span.text
-    return (
-        f"if either value will do, write `pick {name} in {{false, true}}`; for an outcome that the "
-        f"application decides, declare `ask outcome(): bool` and write `let {name} = ask outcome()`"
-    )
 
 
 def _from_set(code: Expressions, node: tree.Pick) -> checked.Statement:

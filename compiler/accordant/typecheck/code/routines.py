@@ -10,7 +10,7 @@ from accordant.typecheck.code.statements import Statements
 from accordant.typecheck.environment import groups
 from accordant.typecheck.environment.channels import statements
 from accordant.typecheck.mode import Mode
-from accordant.typecheck.names.declarations import Routine, routines_of
+from accordant.typecheck.names.declarations import Routine, is_object, routines_of
 from accordant.typecheck.names.mentions import nodes
 from accordant.typecheck.names.resolve import mentions_quorum
 from accordant.typecheck.names.symbols import Symbols
@@ -21,7 +21,7 @@ from accordant.typecheck.tree.error_type import ERROR, broken
 from accordant.typecheck.tree.types import RoleType
 from accordant.typecheck.values.expressions import Expressions
 
-_CHOICES = {tree.Require: "require", tree.Pick: "pick", tree.Assume: "assume"}
+_CHOICES = {tree.Require: "require", tree.Assume: "assume"}
 
 
 class Routines:
@@ -131,7 +131,7 @@ class Routines:
             ("ask", n.span) for n in nodes(declaration) if isinstance(n, tree.AskExpression)
         ]
         for word, span in choices:
-            if word is not None and not (word == "pick" and declaration.asynchronous):
+            if word is not None:
                 code.error(
                     Code.NOT_EXECUTABLE,
                     f"`{word}` is not allowed in a procedure",
@@ -151,8 +151,9 @@ class Routines:
             result = result_type(symbols, declaration)
             body = Sequential(symbols, role, code, nobody, result=result).block(declaration.body)
         else:
-            body = Statements(symbols, role, code, nobody).block(declaration.body)
-            if not control.controls(body):  # or else that is done in each step that calls it
+            rebinds = not is_object(symbols.declarations.names.get(role.name))
+            body = Statements(symbols, role, code, nobody, rebinds=rebinds).block(declaration.body)
+            if not control.is_inlined(body):  # or else that is done in each step that calls it
                 body = resolve_loops(body, code.scope, symbols.diagnostics)
         name = declaration.name.text
         return checked.Procedure(name, parameters, body, declaration.doc, declaration.span)

@@ -53,6 +53,7 @@ class Statements:
     ghostly: bool = False
     event: checked.Event | None = None
     parallel: bool = False  # in a `for` that does not await
+    rebinds: bool = False  # whether locals can be assigned, which `tasks.segments` rewrites
 
     def block(self, body: tuple[tree.Statement, ...]) -> tuple[checked.Statement, ...]:
         """Return a block's statements; the names it binds are forgotten at its end."""
@@ -87,7 +88,14 @@ class Statements:
 
     def statement(self, node: tree.Statement) -> checked.Statement | None:
         """Return a statement, or None where a mistake leaves nothing of it."""
-        node = assignments.desugared(self.code, node)
+        found = self._statement(assignments.desugared(self.code, node))
+        if isinstance(node, tree.Let) and self.rebinds:
+            scope = self.code.scope
+            names = (one.name for one in nodes(node.pattern) if isinstance(one, tree.NamePattern))
+            scope.assignable.update(filter(None, (scope.find(name.text) for name in names)))
+        return found
+
+    def _statement(self, node: tree.Statement) -> checked.Statement | None:
         match node:
             case tree.Jump(word="continue") if self.parallel:
                 return control.Jump((), node.span, word="continue")
@@ -100,6 +108,10 @@ class Statements:
                 return self._fresh(node, value)
             case tree.Assign(value=tree.FreshExpression()):
                 return self.by_way_of_let(node)
+            case tree.Assign() if not self.parallel and (
+                local := assignments.local_of(self.code, node)
+            ):
+                return assignments.rebind(self.code, node, local)
             case tree.Assign():
                 return assignments.assign(self.code, node)
             case tree.Perform():
@@ -174,11 +186,15 @@ class Statements:
 
     def _perform(self, node: tree.Perform) -> checked.Statement | None:
         found = calls.perform(self.code, node)
-        if self.parallel and isinstance(found, control.Block):
-            return self._fresh_in_loop(
-                f"`{node.call.function.text}` uses `fresh`, which", node.span
-            )
-        return found
+        if not (self.parallel and isinstance(found, control.Block)):
+            return found
+        name = node.call.function.text
+        if any(isinstance(one, control.Fresh) for one in control.controls(found.body)):
+            return self._fresh_in_loop(f"`{name}` uses `fresh`, which", node.span)
+        message = f"`{name}` picks or assigns a local, which a `for` without `await` can't do"
+        help_ = "such a loop covers all elements at once: do that before it, and pass the value"
+        self.code.error(Code.BAD_TASK, message, node.span, help_)
+        return control.Broken((), node.span)
 
     def _fresh_in_loop(self, what: str, span: Span) -> checked.Statement:
         help_ = "make one value before the loop, and pair it with the loop's variable"
@@ -300,7 +316,7 @@ class Statements:
                 element = formulas.element_of(self.code, domain, node.domain, "`for` iterates over")
                 pattern = self.code.pattern(node.pattern, element)
                 self.code.scope.known = self.code.scope.known.taking(pattern, domain)
-            body = replace(self, parallel=True).block(node.body)
+            body = replace(self, parallel=True, rebinds=False).block(node.body)
         if any(map(skipped_passes.is_continue, control.controls(body))):
             skip = self.skip_of(body, node)
             body = (control.Broken((), node.span),) if skip is None else skip.body

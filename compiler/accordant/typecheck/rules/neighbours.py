@@ -4,10 +4,72 @@ In a handler a neighbour is computed, so it may stand wherever a value may. In a
 relation between two values, `j = i.next`: a term for it would be a function from a type to itself,
 with which a solver can build new values without end. So elsewhere, and under quantifiers and in the
 condition of a `clear`, where the value depends on a bound name, it is one side of a comparison.
+A counter's literal, and any neighbour in an outline, is first given a name by such a comparison.
+Every value has exactly one next and one previous value, so `forall` and `exists` say the same.
 """
 
+from collections.abc import Iterator
+from typing import Literal
+
 from accordant.diagnostics import Code, Diagnostics
-from accordant.typecheck.tree import checked, walk
+from accordant.typecheck.names.bindings import Scope
+from accordant.typecheck.rules import undefined
+from accordant.typecheck.tree import checked, terms, walk
+from accordant.typecheck.tree.checked import Expression
+
+
+def with_named_neighbours(scope: Scope, formula: Expression) -> Expression:
+    """Turn `p(i + 1)` into `forall j: j = i + 1 implies p(j)`, for a counter `i`."""
+    bound = {binding for part in walk.everything(formula) for binding in walk.binders(part)}
+    for value in dict.fromkeys(_computed(formula)):
+        parts = list(walk.everything(value))
+        is_local = any(isinstance(p, checked.Local) and p.binding in bound for p in parts)
+        is_partial = any(isinstance(p, checked.Content) for p in parts)
+        if not (is_local or is_partial or undefined.is_possible(value)):
+            formula = _named(scope, formula, value, "forall")
+    return formula
+
+
+def with_named_literals(
+    scope: Scope, formula: Expression, kind: Literal["forall", "exists"]
+) -> Expression:
+    """Turn `p(1)` into `forall j: j = 1 implies p(j)`, or `exists j: j = 1 and p(j)`."""
+    literals = dict.fromkeys(filter(is_literal, _computed(formula)))
+    for value in sorted(literals, key=lambda one: -len(walk.steps(one)[1])):  # 2 contains 1
+        formula = _named(scope, formula, value, kind)
+    return formula
+
+
+def is_literal(value: Expression) -> bool:
+    """Whether a value is a counter's literal other than zero."""
+    start, links = walk.steps(value)
+    return isinstance(start, checked.Zero) and bool(links)
+
+
+def _named(
+    scope: Scope, formula: Expression, value: Expression, kind: Literal["forall", "exists"]
+) -> Expression:
+    name = checked.Local(scope.anonymous("next", value.type, value.span), value.span)
+    body = walk.rewritten(formula, lambda part: name if part == value else part)
+    is_value = terms.equals(name, value)
+    if kind == "forall":
+        return terms.for_all([name.binding], terms.implies(is_value, body))
+    span = formula.span
+    return checked.Quantified(kind, (name.binding,), terms.all_of((is_value, body), span), span)
+
+
+def _computed(node: Expression) -> Iterator[checked.Neighbour]:
+    """Yield the neighbours that are not one side of a comparison."""
+    if isinstance(node, checked.Neighbour):
+        yield node
+        return
+    parts = walk.parts(node)
+    if isinstance(node, checked.Compare):
+        parts = tuple(walk.steps(side)[0] for side in parts)
+    elif isinstance(node, checked.Call):
+        parts = (*node.arguments, node.value)
+    for part in parts:
+        yield from _computed(part)
 
 
 def check_handler_counting(

@@ -131,3 +131,12 @@ def rebound(body: Iterable[checked.Statement]) -> set[checked.Binding]:
 def controls(body: Iterable[checked.Statement]) -> list[checked.Control]:
     """Return the control statements in a block, at any depth."""
     return [s for s in walk.all_statements(tuple(body)) if isinstance(s, checked.Control)]
+
+
+def is_inlined(body: Iterable[checked.Statement]) -> bool:
+    """Whether a procedure with this body is copied into the steps that call it.
+
+    Only a step can draw a value, pick one, or follow the branches that assign a local.
+    """
+    kinds = checked.Control | checked.PickFrom | checked.PickAbove
+    return any(isinstance(one, kinds) for one in walk.all_statements(tuple(body)))

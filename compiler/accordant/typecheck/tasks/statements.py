@@ -88,17 +88,9 @@ def _names_an_element(skip: Skip) -> bool:
 class Sequential(Statements):
     """`Statements`, with those of sequential code. `result` is what `return` must give."""
 
+    rebinds: bool = True
     result: Type | None = None
     looping: bool = False
-
-    def statement(self, node: tree.Statement) -> checked.Statement | None:
-        """Return a statement, or None where a mistake leaves nothing of it."""
-        found = self._statement(assignments.desugared(self.code, node))
-        if isinstance(node, tree.Let):
-            scope = self.code.scope
-            names = (one.name for one in nodes(node.pattern) if isinstance(one, tree.NamePattern))
-            scope.assignable.update(filter(None, (scope.find(name.text) for name in names)))
-        return found
 
     def _statement(self, node: tree.Statement) -> checked.Statement | None:
         match node:
@@ -113,8 +105,6 @@ class Sequential(Statements):
                 | tree.Assign(value=tree.FreshExpression())
             ):
                 return self.by_way_of_let(node)
-            case tree.Assign() if local := assignments.local_of(self.code, node):
-                return assignments.rebind(self.code, node, local)
             case tree.Return():
                 return self._return(node)
             case tree.Jump(word=word) if self.looping:
@@ -133,7 +123,7 @@ class Sequential(Statements):
                 plain = Statements(self.symbols, self.role, self.code, self.sender, self.ghostly)
                 return replace(plain, event=self.event, parallel=True).statement(node)
             case _:
-                return Statements.statement(self, node)
+                return Statements._statement(self, node)
 
     def _fail(self, message: str, span: Span, help_: str | None, *labels: Label) -> control.Broken:
         self.code.error(Code.BAD_TASK, message, span, help_, labels)

@@ -93,8 +93,8 @@ class Rewrite:
                 Code.TOO_LARGE,
                 "this has too many `await`s, or too many paths from one to the next",
                 span,
-                "what follows an `if` with `await`, `return` or `fresh` in it is copied into each "
-                "branch: merge such `if`s, or split the work among several handlers",
+                "what follows an `if` that awaits, returns, uses `fresh` or assigns a local is "
+                "copied into each branch: merge such `if`s, or split the work among handlers",
             )
 
     def _can_rewrite(self, handler: checked.Handler) -> bool:
@@ -120,7 +120,7 @@ class Rewrite:
             elif self._can_rewrite(handler):
                 with self._limited(handler.span):
                     if not isinstance(found[0], control.Task):
-                        handlers.append(self._with_fresh(role, handler))
+                        handlers.append(self._with_plain_body(role, handler))
                         continue
                     self._tasks.append(
                         task := TaskRewrite(self._services, role.type, handler, labels)
@@ -137,7 +137,7 @@ class Rewrite:
         # A node that stops keeps its variables, so its call stays open in its mailbox.
         return replace(role, handlers=tuple(handlers), on_crash=() if role.stops else (*on_crash,))
 
-    def _with_fresh(self, role: checked.Role, handler: checked.Handler) -> checked.Handler:
+    def _with_plain_body(self, role: checked.Role, handler: checked.Handler) -> checked.Handler:
         segments = Segments(self._symbols)
         body = segments.start(handler.body, event_bindings(handler), handler.span)
         body = checked_segment(segments, role.type, handler.guard, body)

@@ -143,7 +143,7 @@ def perform(place: Context, node: tree.Perform) -> checked.Statement | None:
         return None
     arguments = _arguments(place, written, procedure, role)
     pairs = list(zip(procedure.parameters, arguments, strict=True))
-    if control.controls(procedure.body):  # it has `fresh`, which only the calling step can draw
+    if control.is_inlined(procedure.body):
         given = (checked.Let(checked.BindPattern(p), a, node.span) for p, a in pairs)
         block = control.Block((), node.span, (*given, *procedure.body))
         return None if _too_large(place, block, node.span) else block

@@ -387,9 +387,9 @@ class Expressions(Context):
             role, variable = owned
             if self.mode is Mode.INITIAL:
                 return access.bad_initial_value(self, node.span, variable.name.span)
-            letter = role.name.text[0].lower()
+            letter, word = role.name.text[0].lower(), "exists" if self.expects else "forall"
             help_ = (
-                f"name the node: `forall {letter}: {role.name.text}: … {letter}.{name} …`"
+                f"name the node: `{word} {letter}: {role.name.text}: … {letter}.{name} …`"
                 if self.mode is Mode.FORMULA
                 else "a node reads only its own variables; send the value in a message"
             )
@@ -429,7 +429,9 @@ class Expressions(Context):
         choices = [*known, *self._functions(), *builtins.NAMES]
         self.symbols.declarations.uses.unknown(node.name, choices)
         advice = suggest(name, known) or help_ or clocks.advice(self, name) or links.advice(name)
-        if advice is None and self.mode is Mode.FORMULA and len(name) == 1:
+        if advice is None and self.expects:
+            advice = f"for some value, write `exists {name}: TYPE: …`"
+        elif advice is None and self.mode is Mode.FORMULA and len(name) == 1:
             advice = f"to quantify over it, write `forall {name}: TYPE: …`"
         return self.error(Code.UNKNOWN_NAME, f"`{name}` is not defined here", node.span, advice)
 
