@@ -41,7 +41,7 @@
               (regexp-opt accord--declarations 'symbols)
               "\\s-+\\(\\sw\\(?:\\sw\\|\\s_\\)*\\)")
      (1 font-lock-keyword-face) (2 font-lock-function-name-face))
-    ("^\\(?:network\\|clocks +drift\\|upgrade +invariant\\|upgrades +from\\)\\_>\\|\\_<\\(?:public +operation\\|timers +late\\|messages +within\\|when +stable\\|with +fair\\|to +always\\|fifo\\|at most once\\|reliable\\|unreliable\\)\\_>" . font-lock-keyword-face)
+    ("^\\(?:network\\|clocks +drift\\|upgrade +invariant\\|upgrades +from\\)\\_>\\|\\_<\\(?:public +operation\\|timers +late\\|messages +within\\|skew +[0-9]+\\|when +stable\\|with +fair\\|to +always\\|fifo\\|at most once\\|reliable\\|unreliable\\)\\_>" . font-lock-keyword-face)
     (,(regexp-opt accord--keywords 'symbols) . font-lock-keyword-face)
     (,(concat (regexp-opt accord--functions 'symbols) "(") 1 font-lock-builtin-face)
     ("\\_<\\(pending\\|invoked\\|linearized\\) +[A-Z]" 1 font-lock-keyword-face)

@@ -24,7 +24,7 @@ same in every run. The timer `retry` has the class `RetryTimer`, the question `c
 `CanCommit`, and the states of `Proposer` are `ProposerState`.
 
 A generated module describes itself for drivers. Tables about optional features are present only if
-the spec uses them. `TYPES`, `LINKS`, `CLOCK_DRIFT`, `TIME_BOUNDS`, `FIXED_ROLES`,
+the spec uses them. `TYPES`, `LINKS`, `CLOCK_DRIFT`, `CLOCK_SKEW`, `TIME_BOUNDS`, `FIXED_ROLES`,
 `SHARED_CONSTANTS`, `FRESH`, `SETTINGS`, `TUNED_TIMERS` and the tables about services get a trailing
 underscore if the spec declares that name.
 
@@ -63,6 +63,7 @@ underscore if the spec declares that name.
   `fifo`), and whether it is reliable.
 - `VOLATILE_OUTPUTS`, `CLOCK_DRIFT`: The outputs not to redeliver; the drift as a fraction, such as
   `(1, 100)`.
+- `CLOCK_SKEW`: The most by which two clocks differ, in milliseconds.
 - `TIME_BOUNDS`: `timers late` and `messages within` in milliseconds, such as `(100, None)`.
 - `FORGEABLE`, `most_faulty(cluster)`: For each Byzantine role, what it can forge, and how many
   nodes can be faulty.
@@ -72,7 +73,7 @@ underscore if the spec declares that name.
 from collections.abc import Hashable, Iterable, Mapping, Sequence
 from typing import Any, ClassVar, Final, Literal, NamedTuple, Protocol
 
-FORMAT: Final = 1
+FORMAT: Final = 2
 
 type NodeId = str
 
@@ -303,6 +304,23 @@ def clock_drift(module: Module) -> tuple[int, int] | None:
     """Return the bound on clock drift as numerator and denominator; None without clocks."""
     found: tuple[int, int] | None = _optional(module, "CLOCK_DRIFT", tuple)
     return found
+
+
+def clock_skew(module: Module) -> int | None:
+    """Return the most milliseconds by which two clocks differ; None if they are unrelated."""
+    found: int | None = _optional(module, "CLOCK_SKEW", int)
+    return found
+
+
+def skew_obstacle(skew: int | None, readings: Mapping[NodeId, int]) -> str | None:
+    """Return why clocks cannot show some readings at one instant, if they cannot."""
+    nodes = [node for node in readings if node != REAL_TIME]
+    if skew is None or not nodes:
+        return None
+    behind, ahead = min(nodes, key=readings.__getitem__), max(nodes, key=readings.__getitem__)
+    if readings[ahead] - readings[behind] <= skew * NANOSECONDS:
+        return None
+    return f"the clock of {ahead} is more than the skew of {skew} ms ahead of that of {behind}"
 
 
 def time_bounds(module: Module) -> tuple[int | None, int | None]:

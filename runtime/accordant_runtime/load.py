@@ -200,7 +200,7 @@ def conformance(module: ModuleType) -> tuple[str, ...]:
         spec = os.path.normpath(file.parent / str(names["SPEC"]))
         command = shlex.join(["accordant", "build", spec, "--output", str(file.parent)])
         return (f"was built by an Accordant older than 0.10.0; run `{command}`",)
-    if found not in (0, FORMAT):
+    if found not in range(FORMAT + 1):
         return (f"has the format {found}, and this runtime only {FORMAT}; install a newer one",)
     required = *SCALARS, *CLASSES, *TABLES, *SETS
     problems = [f"has no `{name}`" for name in required if name not in names]

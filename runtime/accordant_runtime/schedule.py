@@ -70,7 +70,14 @@ from accordant_common.errors import AccordantError
 
 from accordant_runtime.calls import KINDS, Calls, Site
 from accordant_runtime.codec import Codec, CodecError, Json
-from accordant_runtime.contract import Module, NodeId, clock_drift, clock_names
+from accordant_runtime.contract import (
+    Module,
+    NodeId,
+    clock_drift,
+    clock_names,
+    clock_skew,
+    skew_obstacle,
+)
 from accordant_runtime.membership import nodes, parameters
 from accordant_runtime.shared import build_cluster, decode_shared, encode_shared
 from accordant_runtime.step import (
@@ -320,6 +327,8 @@ def _clocks(
         raise ScheduleError(f"{where}: `clocks` needs a reading for each of {', '.join(names)}")
     if not all(type(reading) is int and reading >= 0 for reading in data.values()):
         raise ScheduleError(f"{where}: a clock reading is a number of nanoseconds, 0 or more")
+    if obstacle := skew_obstacle(clock_skew(module), data):
+        raise ScheduleError(f"{where}: {obstacle}")
     return {node: data[node] for node in names}
 
 

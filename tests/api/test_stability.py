@@ -88,7 +88,7 @@ def test_each_stored_format_is_listed_with_its_newest_version():
                 newest[path] = max(int(constant or key), newest.get(path, 0))
     del newest[NAMES["accordant.document.common"]]  # the schema of reports
     bundled = {newest.pop(path) for path in list(newest) if path.parts[0] == "generated"}
-    assert bundled == {newest[NAMES["accordant_runtime.contract"]]}
+    assert max(bundled) <= newest[NAMES["accordant_runtime.contract"]]
     for name, version, places in rows("stored-formats", "ARCHITECTURE.md"):
         paths = [Path(link) for link in LINK.findall(places)]
         assert max(newest.pop(path) for path in paths) == int(version), name

@@ -59,9 +59,9 @@ def counting(monkeypatch, owner, name):
     calls = []
     original = getattr(owner, name)
 
-    def counted(*arguments):
+    def counted(*arguments, **options):
         calls.append(arguments)
-        return original(*arguments)
+        return original(*arguments, **options)
 
     monkeypatch.setattr(owner, name, counted)
     return calls

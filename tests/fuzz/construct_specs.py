@@ -86,7 +86,8 @@ _FORMS = (
     "on EVENT:\n let answer = ASK\n require answer or not flag\n GO\non EVENT:\n pass",
     "on EVENT:\n let answer = ask lookup()\n last := answer\n GO",
     "on EVENT:\n let a = ask verdict()\n match a:\n  case Yes(true):\n   GO\n  case _:\n   RETRY",
-    *["on EVENT:\n pick c in {true, false}\n if c:\n  GO\n else:\n  RETRY"] * 2,
+    "on EVENT:\n pick c in {true, false}\n if c:\n  GO\n else:\n  RETRY",
+    "on EVENT:\n pick c in bool\n if c:\n  GO\n else:\n  RETRY",
     "on EVENT:\n pick c in [false, true] where c or flag\n if c:\n  GO\n else:\n  RETRY",
     "on EVENT:\n pick (c, d) in {(true, flag), (flag, true)}\n if c or d:\n  GO",
     "on EVENT:\n pick r in {Read, Write}\n require ask allowed(r)\n GO\non EVENT:\n RETRY",
@@ -152,7 +153,7 @@ _RARE_EFFECTS = (
 )
 """These have their own source of randomness, so a new one leaves most specs as they are."""
 
-_CLOCKS = ("1 percent", "100 ppm")
+_CLOCKS = ("1 percent", "100 ppm, skew 2")
 
 
 def filled(form: str, parts: dict[str, list[str]]) -> Iterator[str]:

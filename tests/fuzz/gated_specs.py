@@ -234,7 +234,7 @@ class GatedSpec(ConstructSpec):
         if self._family == "clocks" or (self._family == "services" and self._chance(0.08)):
             bounds = "" if "assume" in text else "<<|, timers late 5>>"
             bounds += "" if re.search("assume|fifo|reliable", text) else "<<|, messages within 5>>"
-            yield self._varied(f"clocks drift [[0|1 percent|100 ppm]]{bounds}")
+            yield self._varied(f"clocks drift [[0|1 percent|100 ppm, skew 20]]{bounds}")
 
     def _clauses(self) -> str:
         clauses, fair = Spec._clauses(self), self._varied(self._gate.fair)

@@ -263,7 +263,7 @@ class Draft(Terms):
             add(f"quorum Most of N: {pick(_THRESHOLDS)}")
             add(f"fact meet: {pick(_FACTS)}")
         if self.clocks:
-            add(f"clocks drift {pick(('0', '10 percent', '50 percent'))}")
+            add(f"clocks drift {pick(('0', '10 percent, skew 3', '50 percent'))}")
         for name, type_ in self.constants:
             add(f"const {name}: {type_}")
             if type_ == INT:

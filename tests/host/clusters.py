@@ -7,6 +7,7 @@ from pathlib import Path
 from random import Random
 from typing import Any
 
+from accordant_runtime.calls import services
 from accordant_runtime.codec import Codec
 from accordant_runtime.contract import Module, NodeId
 from accordant_runtime.host.application import Application
@@ -33,7 +34,7 @@ def configure(
 ) -> tuple[ClusterConfig, dict[NodeId, socket.socket]]:
     """Return the config of a cluster, and the bound sockets of its nodes. Constants are random."""
     cluster = make_cluster(module, sizes)
-    members = nodes(module, cluster)
+    members = {id: r for id, r in nodes(module, cluster).items() if r not in services(module)}
     types, codec, random = Types(module), Codec(module), Random(0)
     sockets = {id: bound() for id in members}
     configs = {}

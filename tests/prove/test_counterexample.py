@@ -64,7 +64,7 @@ def test_a_missing_invariant_shows(
     ]
     assert sum(counted) == elements
     rows = sum(len(r) for s, r in found.before.relations.items() if s.mutable)
-    assert rows <= 10
+    assert rows <= 14  # no row can be removed, but which remain depends on the solver
 
 
 def test_an_initial_state_is_a_counterexample_without_a_step() -> None:

@@ -21,8 +21,11 @@ lazy import msgspec
 
 from accordant.cache import Cache, key_of
 
+FORMAT: Final = 1
+
 HEADER: Final = (
-    "# Accordant proof file, format 1. Commit it beside its spec. It has only hints, which make\n"
+    f"# Accordant proof file, format {FORMAT}. Commit it beside its spec. It has only hints, which "
+    "make\n"
     "# the proof quick: `accordant verify` checks each one, and `accordant build` renews them.\n"
 )
 

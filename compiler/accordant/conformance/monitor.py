@@ -15,7 +15,16 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Any, Literal
 
-from accordant_runtime.contract import Effects, Message, Module, NodeId, Role, question_of
+from accordant_runtime.contract import (
+    NANOSECONDS,
+    Effects,
+    Message,
+    Module,
+    NodeId,
+    Role,
+    question_of,
+    skew_obstacle,
+)
 from accordant_runtime.membership import nodes
 from accordant_runtime.simulation.byzantine import FaultyNodes
 from accordant_runtime.simulation.clocks import drift_obstacle
@@ -229,16 +238,25 @@ class Monitor:
             error = self._readings and drift_obstacle(
                 self.model.clocks.drift, self._readings, readings
             )
-            if error:
+            if error := error or skew_obstacle(self.model.clocks.skew, readings):
                 self._report("mismatch", "clocks", error)
             else:
                 self.set_clocks(readings)
         self._readings = dict(readings)
         return bool(self.violations)
 
-    def set_clocks(self, readings: Mapping[NodeId, int]) -> None:
-        """Set the clocks of some nodes, whatever their drift."""
+    def set_clocks(self, readings: Mapping[NodeId, int], now: int | None = None) -> None:
+        """Set the clocks of some nodes, whatever their drift.
+
+        If they are estimates, `now` is what one node has read. All are then kept within the skew.
+        """
         assert self.model.clocks is not None
+        if now is not None and (skew := self.model.clocks.skew):
+            least, most = (max(0, now + sign * skew) * NANOSECONDS for sign in (-1, 1))
+            readings = {
+                node: min(max(readings.get(node, now * NANOSECONDS), least), most)
+                for node in self._roles
+            }
         values = clock_values(self.model.clocks, self._roles, readings)
         self._abstraction.set_clocks(values)
         if self._check == "every":

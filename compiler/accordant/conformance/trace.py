@@ -687,7 +687,7 @@ class _Checker:
             if other != node and (step := one.upcoming) is not None
         }
         clocks.advance(at.time, node, now, upcoming)
-        self._monitor.set_clocks(clocks.readings)
+        self._monitor.set_clocks(clocks.readings, now)
 
     def _show(self, step: Step, before: Role, after: Role) -> None:
         """Show a crash or restart to all who watch."""

@@ -233,7 +233,8 @@ class Witness(Record, frozen=True):
 class Exclusion(Record, frozen=True):
     """A declaration that would rule out an execution: a link guarantee, `clocks` or `durable`.
 
-    `step` is the number of the step that could then not happen.
+    `step` is the number of the step that could then not happen. `skew` is named if the execution
+    compares different clocks, and rules it out only if the bound is small enough.
     """
 
     declaration: str

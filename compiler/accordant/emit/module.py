@@ -80,8 +80,11 @@ _PRIVATE_IMPORTS = {
 _CALLS = "# --- calls to services: what a driver passes between the nodes; see `CALLS` ---"
 _LATE = "# --- late effects: only for a driver whose steps are checked against the model ---"
 
-MODULE_FORMAT = 1
-"""Raise it, with `FORMAT` in the runtime's contract.py, if older runtimes must refuse modules."""
+MODULE_FORMAT = 2
+"""Raise it, with `FORMAT` in the runtime's contract.py, if older runtimes must refuse modules.
+
+Format 2 adds `CLOCK_SKEW`. A module without that keeps format 1.
+"""
 
 _WORD = re.compile(r'''"""[\s\S]*?"""|"(?:\\.|[^"\\\n])*"|'(?:\\.|[^'\\\n])*'|#.*|(\w+)''')
 """A word of a module; strings and comments are found as well, without one."""
@@ -167,10 +170,11 @@ class ModuleWriter:
 
     def write(self) -> str:
         """Return the text, with each statement on one line."""
+        has_skew = self.protocol.clocks is not None and self.protocol.clocks.skew is not None
         body = [
             *self.constants(),
             "# The version of the contract with the runtime.",
-            f"_FORMAT: Final = {MODULE_FORMAT}",
+            f"_FORMAT: Final = {MODULE_FORMAT if has_skew else 1}",
             "",
             *self.claims(),
             *(KEYED_PRELUDE if self.keys else PRELUDE).rstrip("\n").split("\n"),

@@ -235,6 +235,8 @@ class Machine:
             after.ticks += ((after.number, step.time),) if self.spec.within else ()
             for what in time_bounds.overdue(self.spec, after):
                 raise Impossible(f"{what} would be too late")
+            if time_bounds.exceeds_skew(self.spec, after):
+                raise Impossible("two clocks would differ by more than the skew")
         elif step.kind == "crash":
             if self.role_of(state.instance, step.node).never_crashes:
                 raise Impossible("the role never crashes")

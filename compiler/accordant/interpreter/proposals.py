@@ -128,6 +128,9 @@ class Proposer:
         if any(spec.drift is not None for spec in specs):
             starts = (0, 0, Fraction(1, 2), Fraction(999, 1000), abs(self._number()), 100_000)
             instance.clocks = {n: Fraction(random.choice(starts)) for n in everyone}
+            if skew := min(filter(None, (spec.skew for spec in specs)), default=0):
+                first = Fraction(random.choice(starts))
+                instance.clocks = {n: first + random.choice((0, skew)) for n in everyone}
         return instance
 
     def configure(self, spec: Spec, instance: Instance) -> None:
@@ -260,6 +263,8 @@ class Proposer:
         random, drift = self.random, spec.drift or 0
         everyone = range(max(nodes) + 1)
         rates = [1 + drift * random.choice((-1, 1)) for _ in everyone]
+        if spec.skew and random.random() < 0.7:  # drift seldom has room
+            rates = rates[:1] * len(rates)
         node = random.choice(nodes)
         clock, marks = state.get(node, CLOCK), list[int]()
         for name, value in state.variables[node].items():

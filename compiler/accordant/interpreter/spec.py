@@ -158,6 +158,7 @@ class Spec:
             self.drift = Fraction(clocks.amount) / (10**6 if clocks.unit == "ppm" else 100)
         bounds = {one.words: one.milliseconds for c in protocol.clocks for one in c.bounds}
         self.late, self.within = bounds.get("timers late", 0), bounds.get("messages within", 0)
+        self.skew = bounds.get("skew", 0)
         self.compiled: dict[object, Any] = {}  # functions and procedures, once they are called
         self.channels: dict[
             tuple[str, str, str], None

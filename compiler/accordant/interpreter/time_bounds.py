@@ -44,6 +44,14 @@ def overdue(spec: Spec, state: State) -> Iterator[str]:
                     yield f"the message `{name}`"
 
 
+def exceeds_skew(spec: Spec, state: State) -> bool:
+    """Whether two clocks differ by more than the spec allows."""
+    if not spec.skew:
+        return False
+    clocks = [state.get(n, CLOCK) for role in spec.roles for n in state.instance.elements[role]]
+    return bool(max(clocks) - min(clocks) > spec.skew)
+
+
 def events_in(node: tree.Expression, scope: Scope) -> list[tree.SentExpression]:
     """Return the events of the ages that an integer is computed from."""
     match node:

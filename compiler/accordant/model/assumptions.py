@@ -160,6 +160,8 @@ def _clocks(model: Model) -> Iterator[Assumed]:
         return
     percent = (Decimal(100 * clocks.drift[0]) / clocks.drift[1]).normalize()
     texts = [f"clocks drift at most {percent:f} percent (monitored), and timers never fire early"]
+    if clocks.skew is not None:
+        texts.append(f"any two clocks differ by at most {clocks.skew} ms (monitored)")
     if clocks.late is not None:
         texts.append(f"timers fire at most {clocks.late} ms after their highest delay (monitored)")
     if clocks.within is not None:

@@ -1,6 +1,7 @@
 """Timers, and clocks with bounded drift. `lower.environment.clocks` says why this is sound."""
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
+from itertools import product
 from typing import Final
 
 from msgspec import Struct
@@ -96,6 +97,8 @@ class ClockLayout(Placed, frozen=True):
     see `lower.environment.time_bounds`. With `within`, `real` is an exact clock of `REAL_TIME` that
     starts at zero and does not drift, and the last column of each relation in `stamps` is a value
     of it.
+
+    With `skew`, every role has a clock, and no two differ by more than so many milliseconds.
     """
 
     drift: tuple[int, int]
@@ -108,6 +111,7 @@ class ClockLayout(Placed, frozen=True):
     within: int | None = None
     real: Symbol | None = None
     stamps: tuple[Symbol, ...] = ()
+    skew: int | None = None
 
     @property
     def bounded(self) -> bool:
@@ -140,11 +144,23 @@ class ClockLayout(Placed, frozen=True):
         assert clock is not None
         return arithmetic("//", Apply(clock, (node,)), Number(self.units))
 
+    def within_skew(self, clocks: Sequence[Symbol]) -> Iterator[tuple[str, Term]]:
+        """Yield by name that the `clocks`, or else the `starts`, keep the bound on skew."""
+        if self.skew is None:
+            return
+        for one, other in product(clocks, repeat=2):
+            a, b = Var("a", one.arguments[0]), Var("b", other.arguments[0])
+            latest = arithmetic("+", Apply(other, (b,)), Number(self.skew * self.units))
+            formula = forall((a, b), at_most(Apply(one, (a,)), latest))
+            yield f"{one}: within the skew of {other}", formula
+
     def invariants(self) -> Iterator[tuple[str, Term]]:
         """Yield named formulas that hold in every reachable state of every protocol.
 
         A clock starts at zero or above, and the only action that changes it adds a positive amount.
+        The bound on skew is an axiom about the starts, and that action's guard keeps it.
         """
+        yield from self.within_skew(self.clocks)
         for clock in self.clocks:
             node = Var("n", clock.arguments[0])
             yield f"{clock}: not negative", forall((node,), at_most(ZERO, Apply(clock, (node,))))

@@ -132,6 +132,8 @@ def show(model: Model) -> str:
 def _clocks(clocks: ClockLayout | None) -> Iterator[str]:
     if clocks is not None:
         yield f"drift {clocks.drift[0]}/{clocks.drift[1]}, {clocks.units} units per millisecond"
+        if clocks.skew:
+            yield f"skew {clocks.skew}"
         if clocks.late:
             yield f"timers late {clocks.late}"
         if clocks.within:

@@ -100,6 +100,8 @@ class Translation:
         self, model: Model, start: Structure, claims: Collection[str] | None, ticks: int
     ) -> None:
         assert model.clocks is not None
+        if model.clocks.skew:
+            raise TooLarge("zones cannot express a bound on skew")
         self._layout = model.clocks
         timed = timed_symbols(model)
         self._model = model = replace(

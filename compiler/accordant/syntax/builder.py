@@ -285,8 +285,11 @@ class Builder(Transformer_NonRecursive[Token, tree.Protocol | None]):
         bounds = tuple(part for part in rest if isinstance(part, tree.TimeBound))
         return tree.Clocks(str(amount), unit and str(unit), self._span(meta), bounds)
 
-    def time_bound(self, meta: Meta, of: tree.Name, how: tree.Name, limit: Token) -> tree.TimeBound:
-        return tree.TimeBound(f"{of.text} {how.text}", int(limit), self._span(meta))
+    def time_bound(
+        self, meta: Meta, of: tree.Name, how: tree.Name | None, limit: Token
+    ) -> tree.TimeBound:
+        words = of.text if how is None else f"{of.text} {how.text}"
+        return tree.TimeBound(words, int(limit), self._span(meta))
 
     def output_signature(
         self,

@@ -51,7 +51,10 @@ _TEMPORAL = {
 }
 
 
-BOUNDS = "write `clocks drift 1 percent, timers late 100, messages within 50`, in milliseconds"
+BOUNDS = (
+    "write any of these, in milliseconds: "
+    "`clocks drift 1 percent, skew 500, timers late 100, messages within 50`"
+)
 DRIFT = "write `clocks drift 1 percent`, `clocks drift 200 ppm` or `clocks drift 0`"
 
 _LINKS = {
@@ -80,7 +83,7 @@ def _for_systems(token: Token, line: Sequence[Token], kinds: Sequence[str]) -> s
         if first.type == "NETWORK":
             return _LINKS.get(word) or f"{known}: write `network fifo, reliable`"
         return _LINKS.get(word) or (known if "LPAR" not in kinds else None)
-    if first.type == "CLOCKS" and ("COMMA" in types or word in ("timers", "messages")):
+    if first.type == "CLOCKS" and ("COMMA" in types or word in ("skew", "timers", "messages")):
         return BOUNDS
     if first.type == "CLOCKS":
         return f"write `{last} percent`" if token.type == "REMAINDER" else DRIFT

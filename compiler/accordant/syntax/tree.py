@@ -1124,7 +1124,7 @@ class Network(Struct, frozen=True):
 
 
 class TimeBound(Struct, frozen=True):
-    """A clause of `clocks`: `timers late 100` or `messages within 50`."""
+    """A clause of `clocks`: `skew 500`, `timers late 100` or `messages within 50`."""
 
     words: str
     milliseconds: int

@@ -22,7 +22,7 @@ from accordant_common.workers.local import Processes
 from accordant_common.workers.pool import Job, Lost, Piece, WorkerPool
 from accordant_runtime.codec import Codec, Json
 from accordant_runtime.constants import draw_cluster
-from accordant_runtime.contract import Module, NodeId, shared_fields
+from accordant_runtime.contract import Module, NodeId, clock_skew, shared_fields
 from accordant_runtime.load import load, locate
 from accordant_runtime.membership import make_cluster, nodes
 from accordant_runtime.schedule import Schedule
@@ -601,4 +601,5 @@ def reproduce(plan: Plan, seed: int, *, max_replays: int = 2000) -> Reproduced |
     shrunk = shrink(schedule, attempt, max_replays=max_replays)
     shrunk = shrink_collections(Types(module), shrunk, attempt, max_replays)
     shrunk = shrink_integers(Types(module), shrunk, attempt, max_replays)
-    return Reproduced(violation, schedule, shrink_clocks(shrunk, attempt))
+    together = clock_skew(module) is not None
+    return Reproduced(violation, schedule, shrink_clocks(shrunk, attempt, together=together))

@@ -26,6 +26,7 @@ from accordant_runtime.contract import (
     Module,
     NodeId,
     clock_drift,
+    clock_skew,
     forgeable,
     most_faulty,
     question_of,
@@ -223,7 +224,11 @@ class ProtocolMachine(RuleBasedStateMachine):
     def start(self, data: st.DataObject) -> None:
         """Set the clocks, and start every node."""
         clocks = self.player.clocks
-        clocks |= {node: data.draw(st.integers(0, 10**13), label="clock") for node in clocks}
+        readings = st.integers(0, 10**13)
+        if skew := clock_skew(self.choices.module):
+            least = data.draw(readings, label="least clock")
+            readings = st.sampled_from((least, least + skew * NANOSECONDS))
+        clocks |= {node: data.draw(readings, label="clock") for node in clocks}
         self.schedule = replace(self.schedule, clocks=dict(clocks))
         if self.monitor is not None:
             if clocks:
@@ -269,7 +274,7 @@ class ProtocolMachine(RuleBasedStateMachine):
         while player.obstacle(
             tick := Tick(tuple((n, player.clocks[n] + amount * rate) for n, rate in rates.items()))
         ):
-            amount = amount * 3 // 4  # a bound on timers or messages is in the way
+            amount = amount * 3 // 4  # a bound on skew, timers or messages is in the way
         player.clocks.update(tick.clocks)
         self.steps.append(tick)
         if self.monitor is not None and self.monitor.clocks(dict(player.clocks)):

@@ -42,7 +42,7 @@ from accordant_runtime.cluster.status import Outcome
 from accordant_runtime.cluster.upgrade import Turn, Versions
 from accordant_runtime.cluster.upgrade_data import UpgradeOptions
 from accordant_runtime.codec import Codec
-from accordant_runtime.contract import Message, Module, NodeId
+from accordant_runtime.contract import Message, Module, NodeId, clock_skew
 from accordant_runtime.host.application import RequestError
 from accordant_runtime.host.clients.requests import Requests
 from accordant_runtime.host.config import Address, ClusterConfig
@@ -518,7 +518,7 @@ class Cluster(Membership, CallSteering):
 
     async def set_clock(self, node: NodeId, shift: float) -> None:
         """Shift a node's wall clock by `shift` seconds. The shift lasts through restarts."""
-        if self.config.services:
+        if self.config.services and clock_skew(self.module) is None:
             raise ClusterFailure(
                 "wall clocks cannot be set in a cluster with services: they are SQLite's `now`, "
                 "and `check-trace` orders the calls by them"

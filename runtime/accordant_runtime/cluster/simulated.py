@@ -47,7 +47,6 @@ from accordant_runtime.contract import (
     Send,
     Tell,
     clock_drift,
-    clock_names,
     pausing,
     stopping,
 )
@@ -131,10 +130,8 @@ class SimulatedCluster:
         except (LoadError, ClusterError, ConfigError, RequestError) as error:
             raise ClusterFailure(str(error)) from None
         self._world = _World(self.module, self._cluster, Random(seed), latency or Latency())
-        if (drift := clock_drift(self.module)) is not None:
-            self._world.clocks = Clocks(
-                clock_names(self.module, roles), drift, Random(f"{seed}:clocks")
-            )
+        if clock_drift(self.module) is not None:
+            self._world.clocks = Clocks(self.module, roles, Random(f"{seed}:clocks"))
         self._observer = observer
         self._requests = Requests(self.module, roles)
         self._questions, self._fresh = Questions(self.module), Fresh()

@@ -30,6 +30,7 @@ from accordant_runtime.contract import (
     NodeId,
     Role,
     clock_drift,
+    clock_skew,
     forgeable,
     links,
     time_bounds,
@@ -75,6 +76,7 @@ from accordant_runtime.host.security.password import password_of
 from accordant_runtime.host.staging import Staging
 from accordant_runtime.host.steps import Steps
 from accordant_runtime.host.timing.drift import DriftMonitor
+from accordant_runtime.host.timing.skew import SkewMonitor
 from accordant_runtime.host.upgrades.data import TYPES_ONLY, migrate
 from accordant_runtime.large_values import LARGE, large_parts
 from accordant_runtime.membership import nodes
@@ -202,6 +204,7 @@ class Host:
         self.copies = Copies(data, options.trace, self._stand)
         self._taken: CountFile | None = None
         self.witnesses: first_start.Witnesses | None = None
+        self.skew: SkewMonitor | None = None
         self.output_number = 0
         self.code: Role
         """The generated code of the node."""
@@ -339,6 +342,8 @@ class Host:
             self.running_tasks.resume()
         incarnation = store.incarnation + 1
         tables = KnownTables(notes, options.rebind, self.logger)
+        if (skew := clock_skew(module)) and (drift := clock_drift(module)):
+            self.skew = SkewMonitor(self._system_clock, notes, skew, drift, self.logger)
         await self.service_calls.connect(self._cluster_config, self._data, notes, owners, tables)
         await self.submissions.open(self.service_calls.databases(), tables)
         clock = await self._open_clock(notes)
@@ -414,6 +419,10 @@ class Host:
         await lifecycle.start(self._application, self)
         if not alone:
             self._await_witnesses(self._peers, steps)
+        if self.skew is not None:
+            members, calls = self._peers.members, self.service_calls
+            self.skew.begin(lambda: [*members, *calls.clocks()], calls.ask_clocks, steps.go_on)
+            steps.permits = self.skew.permits
         steps.begin()
         self.submissions.begin()
         if self._failure is None:
@@ -472,7 +481,7 @@ class Host:
         """Return the clock behind `now`, if the module has clocks."""
         if clock_drift(self.module) is None:
             return None
-        clock = NodeClock(self._system_clock, notes)
+        clock = NodeClock(self._system_clock, notes) if self.skew is None else self.skew.clock
         if clock.lost:
             self.logger.error(
                 "wall clock went back",
@@ -503,7 +512,8 @@ class Host:
             peers.services.append(self._links)
             self.registry.register(self._links)
         if clock is not None and (drift := clock_drift(module)) is not None:
-            monitor = DriftMonitor(peers, clock.read, drift, time_bounds(module)[1])
+            read = clock.read if self.skew is None else self._system_clock.wall
+            monitor = DriftMonitor(peers, read, drift, time_bounds(module)[1], self.skew)
             monitor.violations[self.id] = int(clock.lost > 0)
             peers.services.append(monitor)
             self.registry.register(monitor)
@@ -694,6 +704,8 @@ class Host:
     def _halt(self) -> None:
         """Take no step any more, and let nothing out."""
         self.service_calls.halt()
+        if self.skew is not None:
+            self.skew.close()
         staged = () if self._staging is None else self._staging.close()
         for kind, _, future in staged:
             if kind == REQUEST:

@@ -111,6 +111,39 @@ class NodeClock:
         return (self._system.elapsed() - awake_ns()) / 1e9
 
 
+class WallClock(NodeClock):
+    """The clock of a node whose spec bounds the skew: the wall clock, but it never decreases.
+
+    It reaches a later reading of the wall clock only through `follow`. So a jump that would break
+    the bound gets into no step and no note, and is forgotten once it is undone.
+    """
+
+    def __init__(self, system: SystemClock, notes: Mapping[Any, Any]) -> None:
+        super().__init__(system, {})
+        self._last = _Anchor(*notes[NOTE]).reading + RESERVED if NOTE in notes else 0
+        self._offset = self._last - system.elapsed()
+
+    def follow(self, offset: int) -> None:
+        """Accept a wall clock that is up to `offset` ahead of `SystemClock.elapsed`."""
+        self._offset = offset
+
+    def missing(self) -> int:
+        """Return by how much the wall clock is behind a reading that a step may have used."""
+        return max(0, self._last - self._system.wall())
+
+    async def ready(self) -> None:
+        """Return at once: steps wait while time is `missing`."""
+
+    def read(self) -> int:
+        """Return the reading."""
+        return max(self._last, min(self._system.wall(), self._system.elapsed() + self._offset))
+
+    def reserve(self, note: Callable[[object, object], None]) -> int:
+        """Return the reading for a step, and renew the note if it does not cover that."""
+        self._last = super().reserve(note)
+        return self._last
+
+
 class ClockedTimers(Timers):
     """Timers that never fire early on a node's clock, whatever the event loop's clock does."""
 

@@ -261,6 +261,8 @@ class Steps:
         self._taking: set[asyncio.Future[object]] = set()
         self.trace = trace
         self._stands = False
+        self.permits: Callable[[], bool] | None = None
+        """Asked before each batch. After it has returned False, events wait for `go_on`."""
         self._loop = loop
         self._node = node
         self._store = store
@@ -401,6 +403,10 @@ class Steps:
         if not still:
             self._flush_soon()
 
+    def go_on(self) -> None:
+        """Take the steps that `permits` has held up."""
+        self.stand(self._stands)
+
     # --- the end -------------------------------------------------------------------------------
 
     def finish(self) -> None:
@@ -452,7 +458,7 @@ class Steps:
 
     def flush(self) -> None:
         """Step what has arrived, make it durable, let it out; whatever goes wrong is a crash."""
-        if not self.running or self._stands:
+        if not self.running or self._stands or (self.permits is not None and not self.permits()):
             return
         try:
             self._wake_up()

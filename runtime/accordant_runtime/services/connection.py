@@ -90,6 +90,10 @@ class Caller:
     `on_connect` gets the database after each new connection to PostgreSQL, before that is used, in
     the connection's thread. It may raise `ServiceError`, which closes the connection.
 
+    A database calls `compare_clock` before it runs calls, in the connection's thread, with a
+    `time.monotonic()`, the nanoseconds that its own clock has shown since, and whether the calls
+    read `now`. If that returns a reason, they do not run.
+
     `places` are those of all services that the caller knows, by label.
     """
 
@@ -105,6 +109,7 @@ class Caller:
     is_probe: bool = False
     on_adapter_error: Callable[[BaseException], object] | None = None
     on_connect: Callable[[Any], None] | None = None
+    compare_clock: Callable[[float, int, bool], str | None] | None = None
     places: Mapping[str, object] = field(default_factory=dict, repr=False, compare=False)
 
 
@@ -180,6 +185,14 @@ class OnApplicationTables(Protocol):
     @property
     def is_migrated(self) -> bool:
         """Whether the application's migrations create those tables."""
+
+
+@runtime_checkable
+class HasClock(Protocol):
+    """A `Connection` that calls `Caller.compare_clock`."""
+
+    async def compare_clock(self) -> None:
+        """Have the clock compared without a call. Raises `Unknown` and `ServiceError`."""
 
 
 @runtime_checkable

@@ -12,6 +12,9 @@ from accordant_runtime.contract import (
     Module,
     NodeId,
     Role,
+    clock_drift,
+    clock_names,
+    clock_skew,
     shared_fields,
 )
 from accordant_runtime.membership import parameters
@@ -32,12 +35,22 @@ _FURTHEST: Final = 10**10
 
 
 class Clocks:
-    """Clocks with unrelated starts, whose rates stay within `drift` of virtual time."""
+    """The clocks of some nodes, whose rates stay within a module's drift of virtual time.
 
-    def __init__(self, nodes: Iterable[NodeId], drift: tuple[int, int], random: Random) -> None:
+    They start at unrelated readings. With a bound on skew, each stays between one common clock that
+    does not drift and that clock plus the bound; most begin at one of these ends.
+    """
+
+    def __init__(self, module: Module, nodes: Iterable[NodeId], random: Random) -> None:
+        drift, names = clock_drift(module), clock_names(module, nodes)
+        assert drift is not None
         self._random = random
         self._numerator, self._denominator = drift[0], drift[1] * _FULL
-        self.readings = {node: random.randrange(10 ** random.randint(0, 15)) for node in nodes}
+        self.readings = {node: random.randrange(10 ** random.randint(0, 15)) for node in names}
+        self._skew = skew = (clock_skew(module) or 0) * NANOSECONDS
+        self._least = self.readings[names[0]]  # with a skew, the least reading allowed
+        for node in names if skew else ():
+            self.readings[node] = self._least + random.choice((0, skew, random.randint(0, skew)))
         self._offsets = {node: self._offset() for node in self.readings}
         self._drifting = [node for node in self.readings if node != REAL_TIME]
         if REAL_TIME in self.readings:
@@ -59,6 +72,11 @@ class Clocks:
             # Rounded towards the true time, so that the bound holds exactly.
             drift = passed * abs(offset) * self._numerator // self._denominator
             self.readings[node] += passed + (drift if offset > 0 else -drift)
+        self._least += passed
+        for node in self._drifting if self._skew else ():
+            kept = min(max(self.readings[node], self._least), self._least + self._skew)
+            if kept != self.readings[node]:
+                self.readings[node], self._offsets[node] = kept, 0
         if self._random.random() < self._wandering:
             self._offsets[self._random.choice(self._drifting)] = self._offset()
         return Tick(tuple(self.readings.items()))
@@ -79,11 +97,15 @@ class Clocks:
 
     def last_before(self, node: NodeId, reading: int) -> int:
         """Return a virtual time at which, at today's rate, a clock is just short of a reading."""
-        return self._time + self.until(node, reading) - 2
+        offset = self._offsets[node]  # at the bound on skew, a slow clock speeds up
+        return self._time + self._until(node, reading, max(offset, 0) if self._skew else offset) - 2
 
     def until(self, node: NodeId, reading: int) -> int:
         """Return the virtual time, at least 1, that a clock needs to a reading at today's rate."""
-        rate = self._denominator + self._offsets[node] * self._numerator
+        return self._until(node, reading, self._offsets[node])
+
+    def _until(self, node: NodeId, reading: int, offset: int) -> int:
+        rate = self._denominator + offset * self._numerator
         return max(1, (reading + 1 - self.readings[node]) * self._denominator // (rate * 1000) + 1)
 
 

@@ -26,7 +26,6 @@ from accordant_runtime.contract import (
     NodeId,
     Send,
     clock_drift,
-    clock_names,
     links,
 )
 from accordant_runtime.node import Node
@@ -81,8 +80,7 @@ class DeclaredWorld(VirtualWorld):
         self._links = links(module)
         self._queues = defaultdict[tuple[NodeId, NodeId], deque[tuple[int, Message]]](deque)
         self._waiting: list[tuple[NodeId, Node, Message]] = []
-        drift = clock_drift(module)
-        self.clocks = None if drift is None else Clocks(clock_names(module, nodes), drift, timing)
+        self.clocks = None if clock_drift(module) is None else Clocks(module, nodes, timing)
         self._limits = limits = Limits(module)
         self.bounded = bool(limits.late or limits.within)
         self._within = (limits.within or 0) * 1000

@@ -31,6 +31,8 @@ from accordant_runtime.contract import (
     Tell,
     clock_drift,
     clock_names,
+    clock_skew,
+    skew_obstacle,
     stopping,
     volatile_outputs,
 )
@@ -256,7 +258,7 @@ class Player:
         self.sent = Sent()
         self.in_flight = InFlight(module)
         self.calls = OpenCalls(module, schedule.cluster)
-        self._drift = clock_drift(module)
+        self._drift, self._skew = clock_drift(module), clock_skew(module)
         names = clock_names(module, self.nodes) if self._drift else ()
         self.clocks = {node: schedule.clocks.get(node, 0) for node in names}
         self._limits = Limits(module)
@@ -289,7 +291,11 @@ class Player:
             if self._drift is None:
                 return "the spec declares no clocks"
             after = self.clocks | dict(step.clocks)
-            return drift_obstacle(self._drift, self.clocks, after) or self._overdue(after)
+            return (
+                drift_obstacle(self._drift, self.clocks, after)
+                or skew_obstacle(self._skew, after)
+                or self._overdue(after)
+            )
         node = self.nodes[step.node]
         timed = self.clocks and not isinstance(step, Crash | Restart | Forge)
         if timed and (now := getattr(step, "now", None)) != self._now(node.id):

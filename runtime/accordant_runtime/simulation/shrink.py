@@ -10,7 +10,7 @@ at once.
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 
-from accordant_runtime.contract import NANOSECONDS
+from accordant_runtime.contract import NANOSECONDS, REAL_TIME
 from accordant_runtime.schedule import Schedule
 from accordant_runtime.step import Entry, Tick
 
@@ -48,18 +48,24 @@ def shrink(schedule: Schedule, attempt: Attempt, *, max_replays: int = 2000) -> 
     return Shrunk(schedule.with_steps(work.steps), max_replays - work.left, minimal)
 
 
-def shrink_clocks(shrunk: Shrunk, attempt: Attempt) -> Shrunk:
-    """Return `shrunk` with every clock starting at `now` 0 for which it still fails."""
+def shrink_clocks(shrunk: Shrunk, attempt: Attempt, *, together: bool = False) -> Shrunk:
+    """Return `shrunk` with every clock starting at `now` 0 for which it still fails.
+
+    Clocks that move `together`, as under a bound on skew, keep their differences.
+    """
     schedule, replays = shrunk.schedule, shrunk.replays
-    for node, start in shrunk.schedule.clocks.items():
-        shift = {node: start - start % NANOSECONDS}
+    nodes = [node for node in schedule.clocks if not together or node != REAL_TIME]
+    for moved in [nodes] if together else [[node] for node in nodes]:
+        start = min(schedule.clocks[node] for node in moved)
+        shift = dict.fromkeys(moved, start - start % NANOSECONDS)
         steps = tuple(
             Tick(tuple((n, reading - shift.get(n, 0)) for n, reading in step.clocks))
             if isinstance(step, Tick)
             else step
             for step in schedule.steps
         )
-        shifted = replace(schedule, clocks={**schedule.clocks, node: start % NANOSECONDS})
+        starts = {n: reading - shift.get(n, 0) for n, reading in schedule.clocks.items()}
+        shifted = replace(schedule, clocks=starts)
         replays += 1
         if (failed := attempt(shifted.with_steps(steps))) is not None:
             schedule = shifted.with_steps(failed)

@@ -8,6 +8,7 @@ from typing import Literal
 
 from msgspec.structs import replace
 
+from accordant.describe.counterexamples.compared_clocks import dependent_step
 from accordant.describe.counterexamples.stronger_links import is_violated_under
 from accordant.finite.domains.naming import Naming
 from accordant.finite.steps.successors import machine
@@ -63,12 +64,17 @@ class Exclusion:
     That step delivers a message again, or overtakes one: `other` is the link and that send.
     """
 
-    declaration: Literal["at most once", "fifo", "reliable", "clocks", "durable"]
+    declaration: Literal["at most once", "fifo", "reliable", "clocks", "skew", "durable"]
     step: int
     fault: str
     other: tuple[_Link, _Send] | None = None
 
     def __str__(self) -> str:
+        if self.declaration == "skew":  # whether it excludes the execution depends on the bound
+            return (
+                f"{self.fault}. If the real clocks are synchronized, declare their `skew` in "
+                "milliseconds, as in `clocks drift 1 percent, skew 500`."
+            )
         network = "" if self.declaration in ("clocks", "durable") else "network "
         return (
             f"{self.fault}; `{network}{self.declaration}` would exclude this execution. "
@@ -92,6 +98,9 @@ def exclusions(model: Model, execution: Reachable) -> list[Exclusion]:
     trace, forgotten = execution.trace, [*islice(_needed_resets(model, execution), 1)]
     faults = (one for kind, one in _faults(model, trace).items() if kind != "fifo" or not forgotten)
     found = [one for one in faults if _may_help(model, execution, one)]
+    if (number := dependent_step(model, execution)) is not None:
+        fault = "this execution compares the readings of different clocks, which are unrelated"
+        found.append(Exclusion("skew", number, fault))
     if forgotten:
         return forgotten + found
     if execution.endless is not None:

@@ -50,6 +50,8 @@ def _requirements(protocol: checked.Protocol, names: Names) -> Iterator[str]:
             "`now` with each event: the node's clock in milliseconds. It is never negative, runs "
             f"on through restarts, and its rate differs from real time {drift}."
         )
+        if skew := protocol.clocks.skew:
+            yield f"Clocks, of nodes and of services, that differ by at most {skew} ms."
         yield "Timers that fire only while armed, and not before `now` at arming plus `low`."
         if late := protocol.clocks.late:
             yield f"Timers that fire no later than {late} ms after `now` at arming plus `high`."
@@ -94,6 +96,8 @@ def tables(protocol: checked.Protocol, names: Names) -> list[str]:
         lines += table("LINKS", "Mapping[str, tuple[str, bool]]", f"{{{links}}}")
     if protocol.clocks is not None:
         lines += table("CLOCK_DRIFT", "tuple[int, int]", str(protocol.clocks.drift))
+        if protocol.clocks.skew:
+            lines += table("CLOCK_SKEW", "int", str(protocol.clocks.skew))
         if protocol.clocks.bounded:
             bounds = str((protocol.clocks.late, protocol.clocks.within))
             lines += table("TIME_BOUNDS", "tuple[int | None, int | None]", bounds)

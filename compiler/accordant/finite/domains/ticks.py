@@ -9,7 +9,8 @@ Drift does most harm where one clock disagrees with all others. So on the way to
 its own clock alone runs fast, or any one clock alone runs slow.
 
 Under bounds, time also passes up to the last instant at which a timer may fire or a message may
-arrive. The caller drops the ticks that go beyond a bound.
+arrive. A bound on skew may leave no room for drift, so then all clocks also run at one rate. The
+caller drops the ticks that go beyond a bound.
 """
 
 from collections.abc import Iterable, Iterator, Mapping
@@ -110,6 +111,7 @@ class Ticks:
         layout, sets = self._layout, self._sets(state)
         nodes = [(c, node) for c in layout.clocks for node in state.carriers[c.arguments[0]]]
         every, thresholds = frozenset(nodes), self.thresholds(state)
+        uniform = (frozenset[Node](),) if layout.skew else ()
 
         def until(node: Node, reading: int, fast: frozenset[Node]) -> int:
             gap = reading * layout.units - _exact(state, node)
@@ -121,14 +123,16 @@ class Ticks:
             alone = frozenset((node,))
             for reading in sorted(thresholds.get(node, ())):
                 found.append((until(node, reading - 1, alone), alone))
-                for fast in (alone, *(every - {slow} for slow in nodes)):
+                for fast in (alone, *(every - {slow} for slow in nodes), *uniform):
                     found.append((until(node, reading, fast), fast))
+                found += ((until(node, reading - 1, fast), fast) for fast in uniform)
         for node, reading in self._overdue(state):
-            for fast in (frozenset((node,)), *(every - {slow} for slow in nodes)):
+            for fast in (frozenset((node,)), *(every - {slow} for slow in nodes), *uniform):
                 found.append((until(node, reading, fast) - 1, fast))
         for amount in sorted(self._expiring(state)):
             for node in nodes:
                 found += ((amount, frozenset((node,))), (amount, every - {node}))
+            found += ((amount, fast) for fast in uniform)
         seen = set()
         for amount, fast in sorted(found, key=lambda tick: tick[0]):
             arguments = self.arguments(state, amount, fast, sets)

@@ -161,7 +161,7 @@ class Machine:
                 yield dict(zip(action.parameters, row, strict=True))
             return
         if isinstance(action.trigger, Ticked) and action.trigger.amount not in known:
-            bounded = self.model.clocks is not None and self.model.clocks.bounded
+            bounded = (layout := self.model.clocks) and (layout.bounded or layout.skew)
             ticks = self.ticks(action)(structure)
             for tick in (row for row in ticks if known.items() <= row.items()):
                 yield from self.enabled(action, structure, tick) if bounded else (tick,)

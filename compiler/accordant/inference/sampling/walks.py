@@ -55,7 +55,7 @@ from accordant.model.term import (
     free_variables,
     subterms,
 )
-from accordant.modelcheck.instances.initial_states import starts
+from accordant.modelcheck.instances.initial_states import clock_starts, starts, with_clocks_at
 from accordant.modelcheck.instances.scenario_carriers import small_sets
 from accordant.modelcheck.instances.scope import Scope, carriers, quorum_sets
 from accordant.modelcheck.random_walks import Solutions, Walker
@@ -158,17 +158,16 @@ class Walks(Walker):
         return start
 
     def _with_clocks(self, start: Structure) -> Structure:
-        """Return an initial state in which the clocks are unrelated: some at zero, some far."""
+        """Return an initial state in which some clocks are at zero, and some far from it."""
         layout, rng = self.model.clocks, self._rng
         if layout is None:
             return start
-        far = 4 * max(self._literals) * layout.units
-        values = {
-            symbol: {row: rng.choice((0, rng.randrange(far))) for row in start.functions[symbol]}
-            for symbol in layout.starts
-        }
-        rigid = Structure(start.carriers, start.relations, {**start.functions, **values})
-        return initial_structure(self.model, rigid)
+        far = (layout.skew or 4 * max(self._literals)) * layout.units
+        values = (
+            rng.choice((0, far if layout.skew else rng.randrange(far)))
+            for _ in clock_starts(self.model, start)
+        )
+        return with_clocks_at(self.model, start, values)
 
     def _varied(self, scope: Scope) -> Iterator[Scope]:
         """Yield the instance with other values of the parameters that are used as integers."""

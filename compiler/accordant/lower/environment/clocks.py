@@ -19,6 +19,11 @@ then the error does not accumulate. Nodes switch at different instants, so k clo
 k + 1 ticks. Hence every run is an execution of the model up to the resolution of the clocks. No
 rate outside the bounds is added, so a counterexample is a possible run as well.
 
+With a bound on skew, the clocks start within it, and a tick is enabled only if they are within it
+afterwards. Time cannot stop, since a tick with equal rates keeps all differences. No run is lost:
+the bound is linear, so it holds on the straight line between the readings of two steps, and ticks
+of a nanosecond follow that line up to the resolution of the clocks.
+
 A timer has a deadline while it is armed: `now` at arming plus its lowest delay. It can fire at that
 reading or any later one, which covers every delay that the runtime may draw. A timer that fires is
 idle even if no handler accepts the timeout; that step is `skip_timeout_…`.
@@ -44,7 +49,9 @@ from accordant.lower.state.storage import Storage, set_member, set_sort
 from accordant.lower.terms.values import Names, Scalar
 from accordant.model.answers import well_typed
 from accordant.model.clocks import REAL_TIME, ClockLayout, Ticked
+from accordant.model.formulas.forms import rename
 from accordant.model.formulas.substitute import substitute
+from accordant.model.history import after_updates
 from accordant.model.layout import Leaf
 from accordant.model.sorts import EnumSort, SetSort
 from accordant.model.system import Action, Axiom, Crashed, Model, TimedOut, TimerLayout, Update
@@ -81,6 +88,8 @@ def with_clocks(storage: Storage, protocol: checked.Protocol, model: Model) -> M
         return model
     read = {node.node.type for node in find_nodes.find(checked.Now, protocol)}
     roles = [role for role in protocol.roles if role.timers or role.type in read]
+    if protocol.clocks.skew:  # any node may be compared with one that reads its clock
+        roles = list(protocol.roles)
     if protocol.clocks.within:  # real time passes in ticks, and these need a clock
         roles = roles or list(protocol.roles[:1])
     sorts = [Sort(role.type.name) for role in roles]
@@ -93,6 +102,7 @@ def with_clocks(storage: Storage, protocol: checked.Protocol, model: Model) -> M
         tuple(Symbol(f"start of clock {s}", (s,), INT, False, kind="start") for s in sorts),
         protocol.clocks.late,
         protocol.clocks.within,
+        skew=protocol.clocks.skew,
     )
     initial = [Update(symbol, _formals(symbol, Names()), FALSE) for symbol in layout.deadlines]
     axioms = []
@@ -101,6 +111,7 @@ def with_clocks(storage: Storage, protocol: checked.Protocol, model: Model) -> M
         initial.append(Update(clock, node, Apply(start, node)))
         formula = forall(node, at_most(ZERO, Apply(start, node)))
         axioms.append(Axiom(f"{start}: not negative", formula, "clock", layout.span))
+    axioms += (Axiom(*named, "clock", layout.span) for named in layout.within_skew(layout.starts))
     actions: list[Action] = []
     for role in protocol.roles:
         own = [action for action in model.actions if action.role == role.type.name]
@@ -149,6 +160,9 @@ def _tick(storage: Storage, layout: ClockLayout, roles: Sequence[checked.Role]) 
                 is_fast = Apply(member, (node, chosen))
         later = arithmetic("+", Apply(clock, (node,)), ite(is_fast, fast_gain, slow_gain))
         updates.append(Update(clock, (node,), later))
+    close = conjunction(formula for _, formula in layout.within_skew(layout.clocks))
+    by_clock = {update.symbol: update for update in updates}
+    stays_close = after_updates(rename(close, names.again, {}), by_clock, names)
     return Action(
         name=f"{REAL_TIME}.tick",
         role=REAL_TIME.name,
@@ -158,7 +172,7 @@ def _tick(storage: Storage, layout: ClockLayout, roles: Sequence[checked.Role]) 
         choices=(),
         contents=(),
         parameters=(time, amount, *(variable for _, variable in fast)),
-        guard=at_most(ONE, amount),
+        guard=conjunction((at_most(ONE, amount), stays_close)),
         updates=tuple(updates),
         assertions=(),
         span=layout.span,

@@ -4,7 +4,8 @@ There is one initial state for each interpretation (`Meaning`) of the constants 
 spec's assumptions. If there are too many, only the first are taken, and `are_all` is false.
 """
 
-from collections.abc import Collection, Hashable, Iterator, Mapping, Sequence
+from collections import defaultdict
+from collections.abc import Collection, Hashable, Iterable, Iterator, Mapping, Sequence
 from itertools import combinations, islice, product
 from math import prod
 from typing import cast
@@ -101,18 +102,38 @@ def _limit(model: Model, carriers: Mapping[Sort, Sequence[Value]], faulty: objec
 
 
 def _with_offsets(model: Model, start: Structure) -> Iterator[Structure]:
-    """Yield an initial state, and two whose clocks are far apart, ascending and descending."""
+    """Yield an initial state, and others whose clocks are as far apart as may matter.
+
+    Under a bound on skew, the first or the last clock alone is ahead or behind, by the bound.
+    """
     yield start
-    if model.clocks is None:
+    if (layout := model.clocks) is None:
         return
-    rows = [(s, (node,)) for s in model.clocks.starts for node in start.carriers[s.arguments[0]]]
-    gap = 3 * max(durations(model), default=1000) * model.clocks.units
-    for order in (rows, rows[::-1]) if len(rows) > 1 else (rows,) * len(rows):
-        tables: dict[Symbol, dict[Row, Value]] = {symbol: {} for symbol in model.clocks.starts}
-        for number, (symbol, row) in enumerate(order, 1):
-            tables[symbol][row] = number * gap
-        functions = {**start.functions, **tables}
-        yield initial_structure(model, Structure(start.carriers, start.relations, functions))
+    count = len(clock_starts(model, start))
+    if layout.skew:
+        ends = [[int(n == alone) for n in range(count)] for alone in (0, count - 1)]
+        places, gap = [*ends, *([1 - n for n in one] for one in ends)] * (count > 1), layout.skew
+    else:
+        ascending = [*range(1, count + 1)]
+        places = [ascending, ascending[::-1]] * bool(count)
+        gap = 3 * max(durations(model), default=1000)
+    for one in dict.fromkeys(map(tuple, places)):
+        yield with_clocks_at(model, start, [place * gap * layout.units for place in one])
+
+
+def clock_starts(model: Model, start: Structure) -> list[tuple[Symbol, Row]]:
+    """Return the symbol and the row of each clock's initial value."""
+    symbols = model.clocks.starts if model.clocks else ()
+    return [(s, (node,)) for s in symbols for node in start.carriers[s.arguments[0]]]
+
+
+def with_clocks_at(model: Model, start: Structure, values: Iterable[int]) -> Structure:
+    """Return an initial state with other `values` of its `clock_starts`."""
+    tables = defaultdict[Symbol, dict[Row, Value]](dict)
+    for (symbol, row), value in zip(clock_starts(model, start), values, strict=True):
+        tables[symbol][row] = value
+    functions = {**start.functions, **tables}
+    return initial_structure(model, Structure(start.carriers, start.relations, functions))
 
 
 def are_all(

@@ -55,6 +55,10 @@ class Clocks:
         self._nodes = [(c, node) for c in clocks for node in start.carriers[c.arguments[0]]]
         share = rng.choice((1.0, 0.5)) if drifts else 1.0
         self.fast = frozenset(node for node in self._nodes if rng.random() < share)
+        if self.layout.skew and share < 1:  # one that is ahead by the bound can gain no more
+            readings = {node: self.now(start, node) for node in self._nodes}
+            behind = frozenset(n for n in self._nodes if readings[n] < max(readings.values()))
+            self.fast = behind or self.fast
         if (arguments := self._ticks.arguments(start, 1, self.fast)) is None:
             self.fast = frozenset()  # with many nodes, an instance has only the small sets
             arguments = self._ticks.arguments(start, 1, self.fast) or {}
@@ -92,7 +96,7 @@ class Clocks:
         return self.row(amounts[0] if rng.random() < 0.5 else rng.choice(amounts))
 
     def allowed(self, state: Structure) -> Row | None:
-        """Return the arguments of a tick that keeps the bounds on delays, mostly a longest one."""
+        """Return the arguments of a tick that keeps the spec's bounds, mostly a longest one."""
         spend(_BOUNDED)
         ticks = [*self._machine.enabled(self._tick, state, {})]
         among = self._rng.choice((ticks, ticks[-3:]))

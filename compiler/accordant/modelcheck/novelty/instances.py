@@ -16,7 +16,7 @@ from accordant.finite.structure import Row, Structure, Value
 from accordant.model.sorts import SetSort
 from accordant.model.system import Model
 from accordant.model.term import BOOL, INT, Symbol, symbols_of
-from accordant.modelcheck.instances.initial_states import starts
+from accordant.modelcheck.instances.initial_states import clock_starts, starts, with_clocks_at
 from accordant.modelcheck.instances.scenario_carriers import small_sets
 from accordant.modelcheck.instances.scope import Scope, carriers
 from accordant.modelcheck.novelty.values import Inputs
@@ -99,6 +99,9 @@ def with_drawn_constants(model: Model, start: Structure, inputs: Inputs, rng: Ra
             other = _with_drawn_row(drawn, symbol, row, inputs, rng)
             spend(_START / 10)
             drawn = other if all(evaluate(formula, other, {}) for formula in assumed) else drawn
+    if (layout := model.clocks) is not None and layout.skew:
+        offsets = (rng.choice((0, layout.skew * layout.units)) for _ in clock_starts(model, start))
+        return with_clocks_at(model, drawn, offsets)
     return start if drawn is start else initial_structure(model, drawn)
 
 

@@ -282,8 +282,7 @@ class Stepper:
         guard, _ = self.tick.guard(self.tick.action.parameters)
         self.work += self.tick.guard_work
         if not guard(point.state, values):
-            allowed = self.clocks.allowed(point.state) if self.clocks.layout.bounded else None
-            if allowed is None:
+            if (allowed := self.clocks.allowed(point.state)) is None:
                 return None
             values = allowed
         return self._after(point, self.tick, values, None)

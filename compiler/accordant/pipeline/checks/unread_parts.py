@@ -44,7 +44,7 @@ OPTIONAL: Final = (
         "SETTINGS",
         "TUNED_TIMERS",
     ),
-    *("TIME_BOUNDS", "UPGRADES", "VOLATILE_OUTPUTS", *_UNREAD_FUNCTIONS),
+    *("CLOCK_SKEW", "TIME_BOUNDS", "UPGRADES", "VOLATILE_OUTPUTS", *_UNREAD_FUNCTIONS),
 )
 """What the runtime looks for in a module, and only some modules have."""
 

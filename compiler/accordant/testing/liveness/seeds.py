@@ -5,7 +5,7 @@ from dataclasses import dataclass, field, replace
 from random import Random
 from typing import Final, get_args
 
-from accordant_runtime.contract import Module, clock_drift, stopping
+from accordant_runtime.contract import Module, clock_drift, clock_skew, stopping
 from accordant_runtime.membership import nodes
 from accordant_runtime.schedule import Schedule, Stabilization
 from accordant_runtime.simulation.faults import Faults
@@ -40,8 +40,9 @@ def stabilized(
     random, members = Random(f"{seed}:{claim}:cut"), nodes(module, faulty.cluster)
     loss = random.choice(_LOSSES) if faults.loss else 0
     part, _ = clock_drift(module) or (0, 1)
+    drifts = part > 0 and clock_skew(module) is None  # steady drift would exceed any skew
     most = _STEPS * steps * len(members)
-    stable = Stabilization(claim, seed, most, loss, dict(call_times), drift=part > 0)
+    stable = Stabilization(claim, seed, most, loss, dict(call_times), drift=drifts)
     run = StableRun(module, monitor, replace(faulty, stable=stable))
     cut = int(len(faulty.steps) * min(1.0, 1.1 * random.random()) ** 2)
     until_open = random.random() < 0.5

@@ -19,12 +19,12 @@ from accordant.typecheck.mode import Mode
 from accordant.typecheck.tree import checked, walk
 from accordant.typecheck.tree.error_type import failure
 
-_CLAUSES: Final = ("timers late", "messages within")
+_CLAUSES: Final = ("timers late", "messages within", "skew")
 _AGE: Final = "write `age(sent M(…) to n) <= e`, with `<`, `<=`, `>` or `>=`, in an `invariant`"
 
 
-def declared(clocks: tree.Clocks, diagnostics: Diagnostics) -> tuple[int | None, int | None]:
-    """Return the bounds on the lateness of timers and on the delay of messages."""
+def declared(clocks: tree.Clocks, diagnostics: Diagnostics) -> tuple[int | None, ...]:
+    """Return the bounds on the lateness of timers, on the delay of messages, and on skew."""
     found: dict[str, int] = {}
     for bound in clocks.bounds:
         if bound.words not in _CLAUSES:
@@ -33,10 +33,12 @@ def declared(clocks: tree.Clocks, diagnostics: Diagnostics) -> tuple[int | None,
             message = f"`{bound.words}` is written twice"
             diagnostics.error(Code.BAD_CLOCKS, message, bound.span, "keep the larger bound")
         elif not bound.milliseconds:
-            message, help_ = "a bound of 0 could stop time", "the least bound is 1 millisecond"
+            is_skew = bound.words == "skew"
+            message = "no two clocks agree exactly" if is_skew else "a bound of 0 could stop time"
+            help_ = "the least bound is 1 millisecond"
             diagnostics.error(Code.BAD_CLOCKS, message, bound.span, help_)
         found[bound.words] = bound.milliseconds
-    return found.get(_CLAUSES[0]), found.get(_CLAUSES[1])
+    return tuple(map(found.get, _CLAUSES))
 
 
 def age(place: Context, call: tree.CallExpression) -> checked.Expression | None:

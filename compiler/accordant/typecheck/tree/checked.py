@@ -102,17 +102,19 @@ class Network(Placed, frozen=True):
 class Clocks(Placed, frozen=True):
     """`clocks drift 1 percent`: numerator and denominator, in lowest terms and below one.
 
-    `late` and `within` are the bounds on timers and on messages, in milliseconds.
+    `late`, `within` and `skew` are the bounds on timers, on messages and on the difference between
+    two clocks, in milliseconds.
     """
 
     drift: tuple[int, int]
     span: Span
     late: int | None = None
     within: int | None = None
+    skew: int | None = None
 
     @property
     def bounded(self) -> bool:
-        """Whether there is such a bound."""
+        """Whether there is a bound on timers or on messages."""
         return (self.late, self.within) != (None, None)
 
 

@@ -54,6 +54,7 @@ from accordant_runtime.services.connection import (
     CallRefused,
     CallTooLarge,
     Connection,
+    HasClock,
     LastAnswer,
     OnApplicationTables,
     OutOfOrder,
@@ -102,6 +103,8 @@ class ServiceCalls:
         self._given: Mapping[str, object] = {}  # the places of all services
         self._used: Mapping[str, str] = {}  # the notes of instances from earlier runs
         self._open: set[asyncio.Task[None]] = set()
+        self._clocks: dict[str, tuple[str, object]] = {}  # the name of each one's, and its place
+        self._asking: dict[str, asyncio.Task[None]] = {}
         self._halted = False
         self._counts = Counter[tuple[str, str, str]]()
         self._seconds = defaultdict[tuple[str, str, str], float](float)
@@ -205,11 +208,37 @@ class ServiceCalls:
             is_rebound=label in host.options.rebind,
             is_patient=group_of(label) is None,
             on_adapter_error=host.options.on_adapter_error,
+            compare_clock=host.skew and partial(host.skew.hear_database, self._clock(label, place)),
             places=self._given,
         )
         self._older_states.setdefault(label, 0)
         self._declarations[label] = self._declare(label, self._agreed)
         return Wanted(self._declarations[label], place, caller)
+
+    def _clock(self, label: str, place: object) -> str:
+        """Name the clock of a service. Those at one place share it, since it counts only once."""
+        others = (self._clocks[one][0] for one, (_, at) in self._clocks.items() if at == place)
+        return self._clocks.setdefault(label, (next(others, label), place))[0]
+
+    def clocks(self) -> set[str]:
+        """Return the names of the clocks that can be measured; from any thread."""
+        connections = self._connections.copy().items()
+        return {self._clocks[label][0] for label, one in connections if isinstance(one, HasClock)}
+
+    def ask_clocks(self) -> None:
+        """Have these clocks measured, unless that is under way."""
+
+        async def ask(label: str, connection: HasClock) -> None:
+            with suppress(Unknown, ServiceError):  # a call would report it
+                async with self._attempt(label):
+                    await connection.compare_clock()
+
+        for label, connection in self._connections.items() if not self._halted else ():
+            is_free = label not in self._asking or self._asking[label].done()
+            if is_free and isinstance(connection, HasClock):
+                self._asking[label] = task = asyncio.create_task(ask(label, connection))
+                self._open.add(task)
+                task.add_done_callback(self._open.discard)
 
     def _log_rebinding(self, replaced: set[str]) -> None:
         logger = self._host.logger

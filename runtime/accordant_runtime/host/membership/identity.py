@@ -6,7 +6,7 @@ from typing import Any
 
 from accordant_runtime.calls import node_roles
 from accordant_runtime.codec import Codec
-from accordant_runtime.contract import Module, NodeId, clock_drift, links, time_bounds
+from accordant_runtime.contract import Module, NodeId, clock_drift, clock_skew, links, time_bounds
 from accordant_runtime.host.config import ClusterConfig
 from accordant_runtime.host.membership.zero_owner import choose, remembered
 from accordant_runtime.membership import parameters
@@ -63,6 +63,8 @@ def assumed(module: Module, cluster: Any) -> dict[str, str]:
         found["links"] = json.dumps(named, sort_keys=True)
     if (drift := clock_drift(module)) is not None:
         found["clock drift"] = "/".join(map(str, drift))
+    if (skew := clock_skew(module)) is not None:
+        found["clock skew"] = str(skew)
     if any(bounds := time_bounds(module)):
         found["time bounds"] = json.dumps(bounds)
     return found

@@ -55,6 +55,8 @@ def health(host: Any, loop: asyncio.AbstractEventLoop, *, keys: bool) -> Health:
         problems += host.service_calls.problems()
         if host.witnesses and host.witnesses.missing:
             problems.append(host.witnesses.problem)
+        if host.skew is not None and host.skew.problem is not None:
+            problems.append(f"the node takes no steps: {host.skew.problem}")
         if host.submissions.problem is not None:
             problems.append(f"submitted requests cannot be run: {host.submissions.problem}")
     counts = host.submissions.counts

@@ -21,16 +21,18 @@ from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, Metri
 from accordant_runtime.contract import NANOSECONDS, NodeId
 from accordant_runtime.host.network.peers import Peers
 from accordant_runtime.host.timing.bound_violations import Violations
+from accordant_runtime.host.timing.skew import SkewMonitor
 from accordant_runtime.wire.frames import FrameError, frame
 
 PING: Final = 9
 PONG: Final = 10
-"""Kinds of frames. A ping has its sender's reading; a pong has that, and the answering node's."""
+"""Kinds of frames. A ping has its sender's reading, and under a bound on skew also its raw clock. A
+pong has the ping, and then the answering node's reading."""
 
 SECONDS: Final = 1.0
 
-_PING: Final = Struct(">Q")
-_PONG: Final = Struct(">QQ")
+_READING: Final = Struct(">Q")
+_SIZES: Final = {PING: (8, 16), PONG: (16, 24)}
 _RESOLUTION: Final = NANOSECONDS
 """A smaller excess may come from the granularity of the clocks."""
 
@@ -82,6 +84,7 @@ class DriftMonitor:
     """Compares the clock `read` with those of all peers; `violations` counts alarms by peer.
 
     With a bound of `within` milliseconds on messages, `delays` counts the frames that broke it.
+    `skew` is told the readings of the peers.
     """
 
     kinds: Final = (PING, PONG)
@@ -92,7 +95,9 @@ class DriftMonitor:
         read: Callable[[], int],
         drift: tuple[int, int],
         within: int | None = None,
+        skew: SkewMonitor | None = None,
     ) -> None:
+        self._skew = skew
         self.delays = Violations(within, "peer", peers.members, peers.logger) if within else None
         self._peers = peers
         self._read = read
@@ -113,7 +118,8 @@ class DriftMonitor:
 
     def _ask(self, peer: NodeId) -> None:
         self._alarms[peer] = self._peers.loop.call_later(SECONDS, self._ask, peer)
-        self._send(peer, PING, _PING.pack(self._read()))
+        raw = b"" if self._skew is None else _READING.pack(self._skew.system.elapsed())
+        self._send(peer, PING, _READING.pack(self._read()) + raw)
 
     def disconnected(self, peer: NodeId) -> None:
         """Stop asking."""
@@ -130,17 +136,19 @@ class DriftMonitor:
 
     def frame(self, peer: NodeId, kind: int, body: bytes) -> None:
         """Take a ping or a pong; `FrameError` if it is malformed."""
-        if len(body) != (_PING if kind == PING else _PONG).size:
+        if len(body) not in _SIZES[kind]:
             raise FrameError(f"a malformed frame of kind {kind}")
-        *first, reading = (_PING if kind == PING else _PONG).unpack(body)
-        asked = first[0] if first else None
+        first, *others = (number for (number,) in _READING.iter_unpack(body))
+        asked, reading = (None, first) if kind == PING else (first, others.pop())
         if self.delays is not None:
             delay = self._comparisons[peer].delay(reading, self._read(), asked)
             if delay > self.delays.bound * NANOSECONDS + _RESOLUTION:
                 self.delays.add(peer, f"a frame took at least {delay // NANOSECONDS} ms")
         if asked is None:
-            self._send(peer, PONG, body + _PING.pack(self._read()))
+            self._send(peer, PONG, body + _READING.pack(self._read()))
             return
+        if self._skew is not None and others:
+            self._skew.add(peer, others[0], reading)
         excess = self._comparisons[peer].add(asked, reading, self._read())
         if excess:
             self._report(peer, excess)

@@ -19,7 +19,7 @@ from typing import Final
 
 from accordant_runtime.calls import Values
 from accordant_runtime.codec import CodecError, Json
-from accordant_runtime.contract import NodeId, Role
+from accordant_runtime.contract import NodeId, Role, clock_skew
 from accordant_runtime.host.clients.channel import Channel
 from accordant_runtime.host.config import ConfigError, TlsFiles, read_config
 from accordant_runtime.host.security.tls import client_context
@@ -61,6 +61,11 @@ type _Kind = type[commands.Read | commands.Write]
 
 async def connect(declaration: Declaration, place: str, caller: Caller) -> Connection:
     """Open the service, and create or upgrade its state if necessary. Raises `ServiceError`."""
+    if clock_skew(declaration.module) and any(one.clock for one in declaration.operations.values()):
+        raise ServiceError(
+            f"{declaration.name} reads `now`, which on Raft can fall behind by more than the "
+            "spec's `skew`; run it on PostgreSQL or SQLite, or pass it the caller's `now`"
+        )
     try:
         client = _Client(declaration, place, caller)
     except ConfigError as error:

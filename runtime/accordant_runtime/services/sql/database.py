@@ -41,7 +41,7 @@ import msgspec
 from accordant_runtime import threads
 from accordant_runtime.calls import Values
 from accordant_runtime.codec import CodecError, Json
-from accordant_runtime.contract import Role, clock_drift
+from accordant_runtime.contract import NANOSECONDS, Role, clock_drift
 from accordant_runtime.plain_json import PlainCodec
 from accordant_runtime.services import watching
 from accordant_runtime.services.connection import (
@@ -152,6 +152,11 @@ class Begun(NamedTuple):
     footprint: Footprint
     seconds: float
 
+    @property
+    def now(self) -> int:
+        """The database's clock in milliseconds, or the last `now` if that is later and was read."""
+        return max(int(self.own.get("clock", 0)), self.clock // 1000)
+
 
 class Effects(NamedTuple):
     """What calls have returned and written, and their outputs and records if these are kept.
@@ -189,6 +194,8 @@ class DatabaseConnection:
         self._declaration, self._database = declaration, database
         self._logger = caller.logger
         self._is_rebound = caller.is_rebound
+        self._compare_clock = caller.compare_clock
+        self._asked = 0.0  # before the database has read its clock for the present calls
         if isinstance(database, Reconnects):
             database.on_connect = caller.on_connect
         self._plain = PlainCodec(declaration.module)
@@ -272,6 +279,21 @@ class DatabaseConnection:
     async def may_differ(self, answer: LastAnswer) -> bool:
         """Return False if a call would probably get the same answer; see watching.py."""
         return bool(await self._ask(partial(self._watcher.may_differ, answer)))
+
+    async def compare_clock(self) -> None:
+        """Have the caller compare the database's clock with its own."""
+
+        def compare() -> None:
+            self._asked = time.monotonic()
+            try:
+                begun = self._begin(
+                    iter(()), ["clock"], Way.FREELY, changes=False, compared=self._compares
+                )
+                self._clock_obstacle(begun)
+            finally:
+                self._database.rollback()
+
+        await self._ask(compare)
 
     async def register(self, offers: Spellings, *, are_stored: bool) -> Spellings:
         """Offer spellings, and return their entries; see spellings/of_service.py."""
@@ -727,6 +749,7 @@ class DatabaseConnection:
         if self._slow.need_lock(by_operation.keys(), again=again):
             way = Way.ALONE
         searches = self._upkeep.are_listed and not self._searching.isdisjoint(by_operation)
+        self._asked = time.monotonic()
         begun = self._begin(
             reads, own, way, changes=may_change, compared=self._compares, searches=searches
         )
@@ -767,12 +790,18 @@ class DatabaseConnection:
         return Draft((answers, seen), [*stores, *entries, *compare, *last])
 
     def _effects(self, begun: Begun, calls: Sequence[QueuedCall], *, reserves: bool) -> Effects:
-        before = int(begun.own.get("clock", 0))
-        now = max(before, begun.clock // 1000)
+        if obstacle := self._clock_obstacle(begun, calls):
+            raise Failure(f"the call has not run, since {obstacle}")
         failed = dict[int, Exception]()
-        while (effects := self._run(begun, calls, now, failed, reserves=reserves)) is None:
+        while (effects := self._run(begun, calls, begun.now, failed, reserves=reserves)) is None:
             pass
         return effects
+
+    def _clock_obstacle(self, begun: Begun, calls: Sequence[QueuedCall] = ()) -> str | None:
+        if self._compare_clock is None:
+            return None
+        is_read = not self._timed.isdisjoint(call.operation for call in calls)
+        return self._compare_clock(self._asked, begun.now * NANOSECONDS, is_read)
 
     def _usual_reads(self, calls: Sequence[QueuedCall]) -> Iterator[Read]:
         for call in calls:
@@ -806,8 +835,8 @@ class DatabaseConnection:
                 ran = self._declaration.run(code, answer.operation, answer.arguments, now=now)
                 return bool(ran.result == answer.result)
 
-            now = max(int(begun.own.get("clock", 0)), begun.clock // 1000)
-            return watching.unchanged_for(is_same, now if answer.operation in self._timed else None)
+            now = begun.now if answer.operation in self._timed else None
+            return watching.unchanged_for(is_same, now)
         finally:
             self._database.rollback()
 

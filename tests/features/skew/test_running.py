@@ -1,0 +1,221 @@
+"""A node follows the wall clock, and takes no steps while that is beyond the bound on skew."""
+
+import asyncio
+import time
+
+import pytest
+from accordant.emit import emit
+from accordant_runtime import Cluster, ServiceError
+from accordant_runtime.cluster.plan import cluster_with
+from accordant_runtime.host.node_clock import SystemClock
+from accordant_runtime.host.timing.skew import SkewMonitor
+from accordant_runtime.services import places
+from accordant_runtime.services.connection import Caller
+from accordant_runtime.services.declaration import Declaration
+from structlog import ReturnLogger, wrap_logger
+
+from tests.compiling import compile_text
+from tests.features.skew.test_model import LEASE
+from tests.features.time_bounds.test_running import module_of
+from tests.host.applications import eventually
+from tests.host.linked import Nodes
+from tests.host.test_node_clock import MS, SECOND, Manual
+from tests.servers import postgresql
+
+LOOKS = """protocol Looks
+clocks drift 1 percent, skew 500
+request Look
+output Seen(time: int)
+role Node:
+    on request Look: output Seen(now)
+"""
+
+ASKS = """protocol Asks
+clocks drift 1 percent, skew 500
+request Look
+output Seen(time: int)
+output Failed
+service Db:
+    operation read(): int = now
+role Node:
+    async on request Look:
+        try:
+            output Seen(await Db.read())
+        except Unknown:
+            output Failed
+"""
+
+
+class Shifted(SystemClock):
+    def __init__(self, seconds=0.0):
+        self.seconds = seconds
+
+    def wall(self):
+        return time.time_ns() + int(self.seconds * SECOND)
+
+
+async def look(nodes, id):
+    outputs = nodes.apps[id].outputs
+    before = len(outputs)
+    await nodes[id].request(nodes.module.Look())
+    await eventually(lambda: len(outputs) > before)
+    return outputs[-1]
+
+
+async def is_waiting(request):
+    done, _ = await asyncio.wait([request], timeout=0.3)
+    return not done
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize("seconds", [86_400, -0.8, -3600])
+def test_a_jump_stops_its_node_alone_and_leaves_no_trace(tmp_path, seconds):
+    nodes, clock = Nodes(module_of(LOOKS), {"Node": 3}, tmp_path), Shifted()
+
+    async def body():
+        await nodes.start("n1", clock=clock)
+        await nodes.start("n2", "n3")
+        first = await look(nodes, "n1")
+        assert abs(first.time - time.time() * 1000) < 60_000
+        await eventually(lambda: len(nodes["n1"].skew._offsets) == 2)
+        clock.seconds = seconds
+        request = asyncio.ensure_future(look(nodes, "n1"))
+        assert await is_waiting(request)
+        assert "takes no steps" in nodes["n1"].health().problems[0]
+        await asyncio.sleep(1.2)  # until the others have measured it
+        await look(nodes, "n2")
+        assert [nodes[id].health().ok for id in ("n1", "n2", "n3")] == [False, True, True]
+        assert {line["node"] for line in nodes.logged("clock skew bound broken")} == {"n1"}
+        clock.seconds = 0
+        assert first.time < (await request).time <= time.time() * 1000
+        assert nodes["n1"].health().ok
+
+    nodes.run(body)
+
+
+@pytest.mark.ci
+def test_a_node_that_starts_with_a_wrong_clock_takes_no_first_step(tmp_path):
+    nodes, clock = Nodes(module_of(LOOKS), {"Node": 3}, tmp_path), Shifted(3600)
+
+    async def body():
+        await nodes.start("n2", "n3")
+        await nodes.start("n1", clock=clock)
+        await eventually(lambda: not nodes["n1"].health().ok)
+        await nodes.kill("n1")
+        await nodes.start("n1")
+        assert (await look(nodes, "n1")).time <= time.time() * 1000
+
+    nodes.run(body)
+
+
+@pytest.mark.ci
+def test_now_never_decreases_across_a_restart(tmp_path):
+    nodes = Nodes(module_of(LOOKS), {"Node": 1}, tmp_path)
+
+    async def body():
+        await nodes.start("n1")
+        first = await look(nodes, "n1")
+        await nodes.kill("n1")
+        await nodes.start("n1", clock=(clock := Shifted(-100)))
+        request = asyncio.ensure_future(look(nodes, "n1"))
+        assert await is_waiting(request)
+        assert "behind a time that this node has used" in nodes["n1"].health().problems[0]
+        clock.seconds = 0
+        assert (await request).time >= first.time
+
+    nodes.run(body)
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize("engine", ["sqlite", "postgresql"])
+def test_a_node_is_held_to_its_database(tmp_path, engine):
+    url = f"sqlite:///{tmp_path}/db" if engine == "sqlite" else postgresql.shared().database()
+    nodes, clock = Nodes(module_of(ASKS), {"Node": 1}, tmp_path, services={"Db": url}), Shifted(5)
+
+    async def body():
+        await nodes.start("n1", clock=clock)
+        request = asyncio.ensure_future(look(nodes, "n1"))
+        await eventually(lambda: not nodes["n1"].health().ok)
+        assert "ahead of that of Db" in nodes["n1"].health().problems[0]
+        assert await is_waiting(request)
+        clock.seconds = 0.2
+        assert type(await request) is nodes.module.Seen
+
+    nodes.run(body)
+
+
+@pytest.mark.ci
+def test_a_wrong_database_runs_nothing_that_reads_its_clock(tmp_path):
+    services = {"Db": f"sqlite:///{tmp_path}/db"}
+    nodes = Nodes(module_of(ASKS), {"Node": 3}, tmp_path, services=services)
+    clock = Shifted(-5)
+
+    async def body():
+        await nodes.start("n1", "n2", "n3", clock=clock)
+        assert type(await look(nodes, "n1")) is nodes.module.Failed
+        assert "behind that of Db" in nodes.logged("unknown outcome")[0]["reason"]
+        assert nodes["n1"].health().ok
+        clock.seconds = 0
+        await asyncio.sleep(1.2)  # until the peers were measured again
+        assert type(await look(nodes, "n1")) is nodes.module.Seen
+
+    nodes.run(body)
+
+
+def monitor_with(system, others):
+    monitor = SkewMonitor(system, {}, 500, (0, 1), wrap_logger(ReturnLogger()))
+    monitor._others, monitor._is_first = lambda: others, False
+    return monitor
+
+
+def test_a_slow_answer_neither_raises_an_alarm_nor_ends_one():
+    monitor = monitor_with(system := Manual(), ["peer"])
+    monitor.add("peer", system.up - 5 * SECOND, system.day - 5 * SECOND)
+    assert monitor.permits()
+    monitor.add("peer", system.up, system.day - 600 * MS)
+    assert not monitor.permits()
+    monitor.add("peer", system.up - SECOND, system.day - 700 * MS)
+    assert not monitor.permits()
+    monitor.add("peer", system.up, system.day - 499 * MS)
+    assert monitor.permits()
+
+
+def test_a_peer_that_has_gone_does_not_vouch_for_a_clock():
+    monitor = monitor_with(system := Manual(), ["gone", "present"])
+    monitor.add("gone", system.up, system.day)
+    for passed, permits in ((0, True), (11 * SECOND, False)):
+        system.up, system.day = system.up + passed, system.day + passed
+        monitor.add("present", system.up, system.day + SECOND)
+        assert monitor.permits() == permits
+
+
+def test_a_service_on_raft_cannot_keep_the_bound():
+    module = module_of(ASKS)
+    declaration = Declaration(module, "Db", cluster_with(module, {"Node": 1}, {}), {})
+    with pytest.raises(ServiceError, match="on Raft can fall behind"):
+        asyncio.run(places.connect(declaration, "raft:cluster.toml", Caller("n1", None)))
+
+
+@pytest.mark.ci
+def test_the_recipe_runs_as_processes_and_a_shifted_clock_stops_its_node(tmp_path):
+    protocol = compile_text(LEASE.replace("every 5000", "every 50")).protocol
+    (path := tmp_path / "lease.py").write_text(emit(protocol, spec_path="x.accord", proved=False))
+
+    async def steps(cluster):
+        await asyncio.sleep(0.4)
+        return [status.steps for status in await cluster.status()]
+
+    async def main():
+        async with Cluster(path, 3, data=tmp_path / "data") as cluster:
+            while min(await steps(cluster)) < 3:
+                pass
+            await cluster.set_clock("c1", 60)
+            before, after = await steps(cluster), await steps(cluster)
+            assert [a < b for a, b in zip(before, after, strict=True)] == [False, True, True]
+            await cluster.set_clock("c1", -60)
+            while (await steps(cluster))[0] == after[0]:
+                pass
+            ends = [(await cluster.variables(id))["expires_at"] for id in cluster.members]
+            assert 0 < max(ends) <= time.time() * 1000 + 15_000
+
+    asyncio.run(asyncio.wait_for(main(), 120))
