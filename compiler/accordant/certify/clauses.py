@@ -32,17 +32,27 @@ class Clauses:
     """The clauses of a query. `sorts` has their variables, which are universally quantified."""
 
     def __init__(
-        self, ground: Ground, laws: Ground, fixed: Mapping[str, Mapping[int, Expr]], most: int = 0
+        self,
+        ground: Ground,
+        laws: Ground,
+        fixed: Mapping[str, Mapping[int, Expr]],
+        most: int = 0,
+        shows_premises: bool = False,
     ) -> None:
         """`fixed` has terms for some variables of some rules, by their positions.
 
         A disjunction of several quantified parts is multiplied out if that gives at `most` so many
-        clauses. Otherwise the parts stay atoms, which hides their premises from the search.
+        clauses. Otherwise the parts stay atoms, which hides their premises from the search. One
+        that `shows_premises` still opens the parts that make one clause, and splits a clause with
+        one conjunction, so that their negated atoms can be triggers.
         """
         self._rules, self._fixed, self._most = ground.rules, fixed, most
+        self._shows_premises = shows_premises
         self.sorts: dict[str, str] = {}
         self.all = [self._solved(c) for fact in ground.facts for c in self._clauses(fact)]
         self._add_rules()
+        if shows_premises:
+            self.all = [case for clause in self.all for case in self._conjuncts(clause)]
         self.all = [replace(c, is_law=any(o[0] in laws.rules for o in c.origins)) for c in self.all]
 
     def _add_rules(self) -> None:
@@ -76,6 +86,15 @@ class Clauses:
 
         if lists != "all":
             self.all = [clause for clause in self.all if not clause.is_law or is_needed(clause)]
+
+    def _conjuncts(self, clause: Clause) -> Iterator[Clause]:
+        joined = [x for x in clause.literals if self.variables(x) and [*_operands(x, "and")][1:]]
+        if len(joined) != 1:
+            yield clause
+            return
+        others = tuple(x for x in clause.literals if x is not joined[0])
+        for part in _operands(joined[0], "and"):
+            yield from self._conjuncts(replace(clause, literals=(*others, *_operands(part, "or"))))
 
     def split_rows(self) -> bool:
         """Split each clause about an updated row into its cases; return whether there is one.
@@ -139,7 +158,10 @@ class Clauses:
             return [Clause(tuple(parts))]
         cases = [self._clauses(part) for part in inner]
         if len(inner) > 1 and math.prod(map(len, cases)) > self._most:
-            return [Clause(tuple(parts))]
+            single = [(p, c) for p, c in zip(inner, cases, strict=True) if len(c) == 1]
+            if not (self._shows_premises and single):
+                return [Clause(tuple(parts))]
+            inner, cases = [part for part, _ in single], [case for _, case in single]
         others = tuple(part for part in parts if part not in inner)
         return [
             Clause(

@@ -87,12 +87,11 @@ _ATTEMPTS: Final = (
     _Attempt(Tactic(300_000, witnesses=False), "order", rows=True),
     _Attempt(Tactic(500_000), "order"),
     _Attempt(Tactic(300_000, witnesses=False), "order", product=32),
+    _Attempt(Tactic(2_000_000, depth=14, covers=True), "order"),
     _Attempt(Tactic(500_000), "positions"),
     _Attempt(Tactic(500_000, backward=True), "positions"),
     _Attempt(300_000, "order"),
     _Attempt(300_000),
-    _Attempt(Tactic(2_000_000, depth=10, covers=True), "order"),
-    _Attempt(Tactic(2_000_000, depth=10, covers=True), "order", product=12),
     _Attempt(Tactic(1_000_000, depth=20), "positions", seed=1),
     _Attempt(Tactic(2_000_000, backward=True), wide=True),
     _Attempt(Tactic(2_000_000, backward=True), product=32, columns=True),
@@ -321,7 +320,7 @@ class Finder:
             evidence, fixed = replace(evidence, laws=tuple(sums.laws)), sums.fixed
         query = encoder.query(obligation, evidence)
         ground, laws = Ground(signature, query.formulas), Ground(signature, query.laws)
-        clauses = Clauses(ground, laws, fixed, attempt.product)
+        clauses = Clauses(ground, laws, fixed, attempt.product, _has_few_laws(attempt))
         clauses.keep(attempt.lists)
         if attempt.rows and not clauses.split_rows():
             return None

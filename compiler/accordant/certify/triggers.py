@@ -56,6 +56,10 @@ class Triggers:
             for witness in witnesses if self.tactic.witnesses and not clause.is_law else ():
                 own = set(variables(witness))
                 rest = [x for x in clause.literals if own >= {*variables(x)} and not has_witness(x)]
+                if self.tactic.covers:  # a premise with further variables can bind the own ones
+                    loose = own.difference(variables(tuple(filter(self._is_premise, rest))))
+                    premises = (x for x in clause.literals if self._is_premise(x) and x not in rest)
+                    rest += (x for x in premises if loose & {*variables(x)} and not has_witness(x))
                 noticing = Clause((*rest, self._noticed(witness)))
                 yield self._quantified(
                     "notice", noticing, smtlib.joined("or", noticing.literals), self._weight
@@ -67,7 +71,8 @@ class Triggers:
         if not (variables := self.clauses.variables(body)):
             return body
         hints: list[Expr] = [":qid", name, ":weight", str(weight)]
-        if name == "notice" and self._is_pattern(witness := clause.literals[-1][1]):
+        witness = clause.literals[-1][1] if name == "notice" else ""
+        if self._is_pattern(witness) and {*variables} <= smtlib.atoms(witness).keys():
             hints += ":pattern", (witness,)
         for trigger in islice(self._triggers(clause, variables), _TRIGGERS):
             hints += ":pattern", trigger
@@ -89,14 +94,16 @@ class Triggers:
         known = all(head in self.signature.functions and head not in self._orders for head in heads)
         return known and isinstance(term, tuple) and bool(self.clauses.variables(term))
 
+    def _is_premise(self, literal: Expr) -> bool:
+        return isinstance(literal, tuple) and literal[0] == "not" and self._is_pattern(literal[1])
+
     def _triggers(self, clause: Clause, variables: list[str]) -> Iterator[Expr]:
         terms = dict.fromkeys(subterms(clause.literals))
         patterns = [x for x in terms if self._is_pattern(x) and not has_witness(x)]
         if (law := self._of_law(variables, patterns)) is not None and clause.is_law:
             yield from law
             return
-        negated = (x[1] for x in clause.literals if isinstance(x, tuple) and x[0] == "not")
-        starts = [[atom for atom in negated if self._is_pattern(atom)]]
+        starts = [[x[1] for x in clause.literals if self._is_premise(x)]]
         assumed = starts[0]
         if self.tactic.backward:
             starts += ([x] for x in patterns if not self._is_value(x) and x not in starts[0])
