@@ -161,7 +161,7 @@ class Splitter:
             return replace(whole, outcome=Proved("solver"), core=core, seconds=seconds)
         for (_, piece, case), one in zip(keys, answers, strict=True):
             if is_given_up(one) or isinstance(one.outcome, Failed):
-                return OpenPart(cases[case].branches, pieces[piece] if len(pieces) > 1 else None)
+                return OpenPart(cases[str(case)].branches, pieces[piece] if len(pieces) > 1 else None)
         return None
 
     def _record(

@@ -5,11 +5,11 @@ its bounds (see `finite.fast.bounds`). Where the distance between two bounds is 
 limited.
 """
 
-from collections.abc import Iterator, Sequence, Set
+from collections.abc import Iterator, Mapping, Sequence, Set
 from functools import lru_cache
 from itertools import product
 from math import inf
-from typing import TYPE_CHECKING, Final
+from typing import Final, Protocol
 
 from accordant.finite.domains.integers import Sources, sources
 from accordant.finite.fast.bounds import Span, contributes, spans
@@ -21,17 +21,39 @@ from accordant.model.term import (
     Quantified,
     Sort,
     Sum,
+    Symbol,
     Term,
     Var,
     free_variables,
     negation,
     subterms,
 )
-from accordant.modelcheck.bmc.sat import FALSE_LITERAL
-from accordant.modelcheck.small_instance.values import Cell
+from accordant.modelcheck.bmc.sat import FALSE_LITERAL, Literal
+from accordant.modelcheck.small_instance.values import Cell, Guarded, Values
 
-if TYPE_CHECKING:
-    from accordant.modelcheck.small_instance.states import Bindings, State
+type Bindings = Mapping[Var, Cell]
+
+
+class _Instance(Protocol):
+    values: Values
+
+    def limit(self, what: str, size: int, literal: Literal) -> None:
+        """See `Grounding.limit`."""
+
+
+class State(Protocol):
+    """What domains and joins need of a `states.State`, which in turn uses them."""
+
+    @property
+    def instance(self) -> _Instance:
+        """Its grounding."""
+
+    def rows(self, symbol: Symbol) -> Sequence[Guarded]:
+        """Return the rows of a relation."""
+
+    def value(self, term: Term, bindings: Bindings) -> Cell:
+        """Return the value of a term."""
+
 
 _KNOWN_WIDTH: Final = 256
 """Integers at most that are listed between two bounds whose distance is known."""

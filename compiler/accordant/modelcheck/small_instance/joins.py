@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterator, Sequence
 from functools import cache, lru_cache
 from itertools import count
 from math import prod
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import Final, NamedTuple
 
 from accordant.model.formulas.substitute import substitute
 from accordant.model.term import (
@@ -26,17 +26,14 @@ from accordant.model.term import (
     Operation,
     Or,
     Quantified,
+    Symbol,
     Term,
     Var,
     negation,
 )
 from accordant.modelcheck.bmc.sat import FALSE_LITERAL, TRUE_LITERAL, Literal
-from accordant.modelcheck.small_instance.domains import domain
-from accordant.modelcheck.small_instance.values import Cell, Cells, Guarded
-
-if TYPE_CHECKING:
-    from accordant.modelcheck.small_instance.instance import Instance
-    from accordant.modelcheck.small_instance.states import Bindings, State
+from accordant.modelcheck.small_instance.domains import Bindings, State, domain
+from accordant.modelcheck.small_instance.values import Cell, Cells, Guarded, Values
 
 _FEW: Final = 8
 """Finite variables with so many combinations of values are not worth a split into cases."""
@@ -67,9 +64,14 @@ class _Problem(NamedTuple):
 class Joins:
     """The plans for the formulas of one instance."""
 
-    def __init__(self, instance: Instance) -> None:
-        self._instance = instance
-        self._values = instance.values
+    def __init__(
+        self,
+        values: Values,
+        parts_of: Callable[[Term], tuple[tuple[Var, ...], object]],
+        is_dense: Callable[[Symbol], bool],
+    ) -> None:
+        """The two functions are those of the `Grounding`."""
+        self._values, self._parts_of, self._is_dense = values, parts_of, is_dense
         self._names = count()
         self._first_plan = cache(self._whole)
 
@@ -102,13 +104,13 @@ class Joins:
         return self._plan(_Problem(_literals(formula), free, variables * are_wanted, within))
 
     def _mentions(self, term: Term, variables: Sequence[Var]) -> bool:
-        return any(variable in variables for variable in self._instance.parts_of(term)[0])
+        return any(variable in variables for variable in self._parts_of(term)[0])
 
     def _plan(self, problem: _Problem) -> _Plan:
         """Return the plan that tests the literals without free variables, and then binds some."""
         tests = [one for one in problem.literals if not self._mentions(one, problem.free)]
         rest = tuple(one for one in problem.literals if self._mentions(one, problem.free))
-        used = {v for one in rest for v in self._instance.parts_of(one)[0]}.union(problem.wanted)
+        used = {v for one in rest for v in self._parts_of(one)[0]}.union(problem.wanted)
         problem = problem._replace(literals=rest, free=tuple(v for v in problem.free if v in used))
         following, wanted = cache(lambda: self._binding(problem)), problem.wanted
         both = self._values.circuit.conjunction
@@ -169,7 +171,7 @@ class Joins:
 
     def _columns(self, literal: Term, free: Sequence[Var] = ()) -> Sequence[Term]:
         """Return what a literal says is a row of a table or collection that has few rows."""
-        if isinstance(literal, Apply) and not self._instance.is_dense(literal.symbol):
+        if isinstance(literal, Apply) and not self._is_dense(literal.symbol):
             return literal.arguments
         if isinstance(literal, Operation) and literal.operator == "contains":
             return () if self._mentions(literal.arguments[0], free) else literal.arguments[1:]

@@ -8,7 +8,7 @@ from accordant.model.clocks import NANOSECONDS
 from accordant.modelcheck.bmc.sat import Literal
 from accordant.modelcheck.bmc.smt import IntegerCircuit, Node
 from accordant.modelcheck.small_instance.states import State
-from accordant.modelcheck.small_instance.tables import AnyState
+from accordant.modelcheck.small_instance.tables import AnyState, Constants
 from accordant.modelcheck.small_instance.unrolling import Move
 
 _ROUND: Final = (1000, 100, 10, 1)
@@ -25,7 +25,9 @@ def round_clocks(
     instance, circuit = first.instance, first.instance.circuit
     if (layout := instance.model.clocks) is None:
         return
-    clocks = [cell for symbol in layout.starts for cell in instance.constants.cells(symbol)]
+    constants = first.before
+    assert isinstance(constants, Constants)
+    clocks = [cell for symbol in layout.starts for cell in constants.cells(symbol)]
     if isinstance(first, AnyState):
         clocks += (
             c for symbol in layout.clocks if symbol in first.tables for c in first.cells(symbol)

@@ -10,7 +10,7 @@ exact wherever the literals of these *limits* are true, and `State.holds` includ
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import lru_cache, partial
-from typing import TYPE_CHECKING, Any, NamedTuple, assert_never
+from typing import Any, NamedTuple, assert_never
 
 from accordant.finite.fast.bounds import contributes
 from accordant.model.system import Update
@@ -45,13 +45,9 @@ from accordant.model.term import (
     negation,
 )
 from accordant.modelcheck.bmc.sat import FALSE_LITERAL, TRUE_LITERAL, Literal
-from accordant.modelcheck.small_instance.domains import unshadowed
+from accordant.modelcheck.small_instance.domains import Bindings, unshadowed
+from accordant.modelcheck.small_instance.grounding import Grounding
 from accordant.modelcheck.small_instance.values import Cell, Cells, Guarded
-
-if TYPE_CHECKING:
-    from accordant.modelcheck.small_instance.instance import Instance
-
-type Bindings = Mapping[Var, Cell]
 
 
 class Change(NamedTuple):
@@ -65,7 +61,9 @@ class Change(NamedTuple):
 class State(ABC):
     """One state. It differs from the one `before` it only in the symbols that are `changed`."""
 
-    def __init__(self, instance: Instance, before: State | None, changed: Iterable[Symbol]) -> None:
+    def __init__(
+        self, instance: Grounding, before: State | None, changed: Iterable[Symbol]
+    ) -> None:
         self.instance = instance
         self.before = before
         self.changed = frozenset(changed)
@@ -233,7 +231,7 @@ class Updated(State):
     def _rows(self, symbol: Symbol) -> Sequence[Guarded]:
         circuit, changes = self.instance.circuit, self._changes[symbol]
         stays = -circuit.disjunction(change.taken for change in changes)
-        if symbol.result != BOOL and self._before is not self.instance.constants:
+        if symbol.result != BOOL and self._before.before is not None:  # not the initial state
             stays = TRUE_LITERAL
         cases = [] if stays == FALSE_LITERAL else [(stays, self._before.rows(symbol))]
         for taken, update, given in changes:

@@ -7,7 +7,7 @@ too. A function has its initial value wherever it has no row.
 from collections.abc import Iterator, Sequence
 from itertools import combinations, product
 from math import inf
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from accordant.finite.domains.integers import OTHER, canonical, is_keyed
 from accordant.finite.structure import Row, Structure, Value
@@ -15,11 +15,9 @@ from accordant.model.sorts import OrderedSort, RoleSort
 from accordant.model.term import BOOL, INT, Sort, Symbol
 from accordant.modelcheck.bmc.sat import FALSE_LITERAL, TRUE_LITERAL, Literal
 from accordant.modelcheck.instances.scope import meets, most_faulty, quorum_pairs, quorum_sets
+from accordant.modelcheck.small_instance.grounding import Grounding
 from accordant.modelcheck.small_instance.states import State
 from accordant.modelcheck.small_instance.values import Cell, Cells, Drawn, Guarded
-
-if TYPE_CHECKING:
-    from accordant.modelcheck.small_instance.instance import Instance
 
 
 class Table(NamedTuple):
@@ -35,7 +33,11 @@ class Table(NamedTuple):
 class _Free(State):
     """A state whose changed symbols have tables of variables, which are all `drawn`."""
 
-    def __init__(self, instance: Instance, before: State | None, symbols: Sequence[Symbol]) -> None:
+    _initial: State  # it has the defaults of mutable symbols
+
+    def __init__(
+        self, instance: Grounding, before: State | None, symbols: Sequence[Symbol]
+    ) -> None:
         super().__init__(instance, before, symbols)
         self.symbols = symbols
         self.drawn = Drawn()
@@ -43,7 +45,7 @@ class _Free(State):
 
     def _default(self, symbol: Symbol, arguments: Cells) -> Cell:
         """Return the value of a function where its table has no row."""
-        return self.instance.initial.apply(symbol, arguments)
+        return self._initial.apply(symbol, arguments)
 
     def _draw(self, symbol: Symbol) -> Table:
         values, (keys, rest) = self.instance.values, _split(symbol)
@@ -84,7 +86,7 @@ class _Free(State):
         rows = self.tables[symbol].rows.items()
         if symbol.result == BOOL:
             return [(there, (*key, *rest)) for key, (there, rest) in rows]
-        initial = self.instance.initial.rows(symbol) if symbol.mutable else ()
+        initial = self._initial.rows(symbol) if symbol.mutable else ()
         return [*((there, key) for key, (there, _) in rows), *initial]
 
     def cells(self, symbol: Symbol) -> list[Cell]:
@@ -116,9 +118,10 @@ class _Free(State):
 class AnyState(_Free):
     """Any state of an instance, as far as its tables have room."""
 
-    def __init__(self, instance: Instance) -> None:
-        mutable = [symbol for symbol in instance.model.symbols if symbol.mutable]
-        super().__init__(instance, instance.constants, mutable)
+    def __init__(self, constants: Constants, initial: State) -> None:
+        mutable = [symbol for symbol in constants.instance.model.symbols if symbol.mutable]
+        super().__init__(constants.instance, constants, mutable)
+        self._initial = initial
         self.tables = {symbol: self._draw(symbol) for symbol in mutable}
 
     def is_initial(self, symbol: Symbol) -> Iterator[Literal]:
@@ -129,20 +132,20 @@ class AnyState(_Free):
                 yield -there
             elif symbol.result != BOOL:
                 yield instance.values.equal(
-                    symbol.result, rest[0], instance.initial.apply(symbol, key)
+                    symbol.result, rest[0], self._initial.apply(symbol, key)
                 )
             elif rest and instance.starts_empty(symbol):
                 yield -there
             else:
                 yield instance.circuit.equivalence(
-                    there, instance.initial.apply(symbol, (*key, *rest))
+                    there, self._initial.apply(symbol, (*key, *rest))
                 )
 
 
 class Constants(_Free):
     """The rigid symbols. Those of orders and quorums are fixed by the scope."""
 
-    def __init__(self, instance: Instance) -> None:
+    def __init__(self, instance: Grounding) -> None:
         rigid = [symbol for symbol in instance.model.symbols if not symbol.mutable]
         super().__init__(instance, None, rigid)
         self._defaults: dict[Symbol, dict[Cells, Cell]] = {}
