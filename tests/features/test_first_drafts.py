@@ -41,7 +41,7 @@ role Node:
     on request Flip: flip()
 safety bounded: forall n: Node: n.total <= 11 and n.total >= 0
 safety first: forall n: Node: output Served(2, _) at n implies n.seq >= 2
-safety kept: forall n: Node: 2 in n.seen or 1 in n.seen implies n.seq >= 1
+safety kept: forall n: Node: output Served(2, _) at n or output Served(1, _) at n implies n.seq >= 1
 scenario served:
     with a: Node
     a: request Go(3)
@@ -74,7 +74,7 @@ def test_the_forms_are_proved_rechecked_and_validated(tmp_path):
     [
         ("n.total <= 11", "n.total <= 10"),
         ("implies n.seq >= 2", "implies n.seq >= 3"),
-        ("or 1 in n.seen implies n.seq >= 1", "or 1 in n.seen implies n.seq >= 2"),
+        ("implies n.seq >= 1", "implies n.seq >= 2"),
         ("expect output Served(1, 4)", "expect output Served(3, 4)"),
         ("expect output Flipped(false)", "expect requested Put(1)"),
     ],
@@ -115,3 +115,8 @@ def test_a_local_of_an_object_stays_immutable():
 
 def test_an_unbound_name_in_an_expectation_is_advised_exists():
     assert "`exists t: " in error_of(DRAFT.replace("Flipped(false)", "Served(_, t)")).help
+
+
+def test_a_literal_that_an_instance_may_lack_is_refused_outside_events():
+    text = DRAFT + "definition has(n: Node): 2 not in n.seen\n"
+    assert "one side of a comparison" in error_of(text).message

@@ -52,7 +52,7 @@ _TEMPORAL = {
 
 
 BOUNDS = (
-    "write any of these, in milliseconds: "
+    "write any of these, with numbers of milliseconds and no names: "
     "`clocks drift 1 percent, skew 500, timers late 100, messages within 50`"
 )
 DRIFT = "write `clocks drift 1 percent`, `clocks drift 200 ppm` or `clocks drift 0`"

@@ -44,7 +44,6 @@ from accordant.typecheck.rules.lengths import check_lengths
 from accordant.typecheck.rules.neighbours import (
     check_formula_counting,
     check_initial_counting,
-    with_named_literals,
 )
 from accordant.typecheck.tasks.names import with_call_type
 from accordant.typecheck.tasks.rules import check_declarations, check_fresh
@@ -560,7 +559,6 @@ class _ProtocolCheck:
             for p in declaration.parameters
         )
         body = Expressions(self.symbols, scope, Mode.FORMULA, None).check(declaration.body, BOOL)
-        body = with_named_literals(scope, body, "exists")
         check_formula_counting(body, self.diagnostics)
         self._open.pop()
         found = checked.Definition(
@@ -584,7 +582,6 @@ class _ProtocolCheck:
             steps = declaration.kind in ("safety", "invariant")
             place = Expressions(self.symbols, scope, Mode.FORMULA, None, steps=steps)
             body = place.check(declaration.body, BOOL)
-            body = with_named_literals(scope, body, "forall") if steps else body
             check_formula_counting(body, self.diagnostics)
             check_speaks_of_correct_nodes(self.symbols, body)
             proof = tuple(liveness_proofs.steps(place, body, declaration.proof, earlier))

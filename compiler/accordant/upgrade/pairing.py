@@ -299,9 +299,10 @@ class Pairing:
                 message = "an upgrade can't be proved under `timers late` or `messages within`"
                 help_ = "nodes stand still during an upgrade, for longer than any bound"
                 self.conflicts.append(incompatible(message, clocks.span, help_))
-        if (was := self.old.clocks) and (now := self.new.clocks) and now.skew and not was.skew:
-            message = "an upgrade can't add `skew` to a spec that has clocks"
-            help_ = "`now` would jump to the wall clock, and stored times would be wrong"
+        was, now = self.old.clocks, self.new.clocks
+        if was and now and (was.skew is None) != (now.skew is None):
+            message = "an upgrade can't add or remove `skew` while the spec has clocks"
+            help_ = "`now` would jump to the wall clock, at the upgrade or at a rollback"
             self.conflicts.append(incompatible(message, now.span, help_))
         if timed and self.new.clocks is None:  # its delays are not part of the version
             found = {place: _untimed(timer) for place, timer in found.items()}

@@ -517,7 +517,7 @@ class Cluster(Membership, CallSteering):
         self.note(f"{node}: {lost:.0%} of the calls lose their answers, and {late:.0%} are late")
 
     async def set_clock(self, node: NodeId, shift: float) -> None:
-        """Shift a node's wall clock by `shift` seconds. The shift lasts through restarts."""
+        """Shift a node's wall clock by `shift` seconds. Shifts add up, and outlast restarts."""
         if self.config.services and clock_skew(self.module) is None:
             raise ClusterFailure(
                 "wall clocks cannot be set in a cluster with services: they are SQLite's `now`, "

@@ -426,7 +426,11 @@ class Steps:
 
     def pause(self, state: object) -> None:
         """Store what is not durable of a node that has finished, to go on from there."""
-        if not self.running or self._running is not None or self._batch.inbox:
+        # Events remain while it takes no steps. A timer among them is still armed, a request is
+        # cancelled, a call's outcome becomes unknown, and a default link may lose a message.
+        harmless = {TIMEOUT, REQUEST, OUTCOME, *[DELIVER] * (self._batch.links is None)}
+        is_behind = any(kind not in harmless for kind, _, _ in self._batch.inbox)
+        if not self.running or self._running is not None or is_behind:
             return
         self._open.store()
         self._node.callers.taken.store()

@@ -66,6 +66,18 @@ def _ignore(reason: str) -> None:
     """Do nothing."""
 
 
+class ClockReading(NamedTuple):
+    """The `nanoseconds` that a database's clock has shown since the `time.monotonic()` `asked`.
+
+    It `is_read` by the calls that are to run, and `is_local` if it is this machine's clock.
+    """
+
+    asked: float
+    nanoseconds: int
+    is_read: bool
+    is_local: bool
+
+
 @dataclass(frozen=True, slots=True)
 class Caller:
     """Who connects. Relative paths start from `directory`.
@@ -90,9 +102,8 @@ class Caller:
     `on_connect` gets the database after each new connection to PostgreSQL, before that is used, in
     the connection's thread. It may raise `ServiceError`, which closes the connection.
 
-    A database calls `compare_clock` before it runs calls, in the connection's thread, with a
-    `time.monotonic()`, the nanoseconds that its own clock has shown since, and whether the calls
-    read `now`. If that returns a reason, they do not run.
+    A database calls `compare_clock` before it runs calls, in the connection's thread. If that
+    returns a reason, they do not run.
 
     `places` are those of all services that the caller knows, by label.
     """
@@ -109,7 +120,7 @@ class Caller:
     is_probe: bool = False
     on_adapter_error: Callable[[BaseException], object] | None = None
     on_connect: Callable[[Any], None] | None = None
-    compare_clock: Callable[[float, int, bool], str | None] | None = None
+    compare_clock: Callable[[ClockReading], str | None] | None = None
     places: Mapping[str, object] = field(default_factory=dict, repr=False, compare=False)
 
 

@@ -150,11 +150,12 @@ def test_only_a_module_with_a_skew_has_the_newer_format():
     assert formats == [2, 1]
 
 
-def test_a_spec_with_clocks_cannot_gain_a_skew():
+def test_a_spec_with_clocks_cannot_gain_or_lose_a_skew():
     plain, bounded = compile_text(STAMPS.replace(", skew 500", "")), compile_text(STAMPS)
-    with pytest.raises(Incompatible) as error:
-        compose([plain], bounded, "rolling")
-    assert "can't add `skew`" in error.value.diagnostics[0].message
+    for old, new in ((plain, bounded), (bounded, plain)):
+        with pytest.raises(Incompatible) as error:
+            compose([old], new, "rolling")
+        assert "can't add or remove `skew`" in error.value.diagnostics[0].message
 
 
 @pytest.mark.parametrize(

@@ -4,20 +4,22 @@ import asyncio
 import time
 
 import pytest
+import sqlalchemy as sa
 from accordant.emit import emit
-from accordant_runtime import Cluster, ServiceError
+from accordant_runtime import Cluster, Rows, ServiceError, Tables
 from accordant_runtime.cluster.plan import cluster_with
 from accordant_runtime.host.node_clock import SystemClock
 from accordant_runtime.host.timing.skew import SkewMonitor
+from accordant_runtime.load import load
 from accordant_runtime.services import places
-from accordant_runtime.services.connection import Caller
+from accordant_runtime.services.connection import Caller, ClockReading
 from accordant_runtime.services.declaration import Declaration
 from structlog import ReturnLogger, wrap_logger
 
 from tests.compiling import compile_text
 from tests.features.skew.test_model import LEASE
 from tests.features.time_bounds.test_running import module_of
-from tests.host.applications import eventually
+from tests.host.applications import Recorder, eventually
 from tests.host.linked import Nodes
 from tests.host.test_node_clock import MS, SECOND, Manual
 from tests.servers import postgresql
@@ -35,7 +37,9 @@ clocks drift 1 percent, skew 500
 request Look
 output Seen(time: int)
 output Failed
+opaque Item
 service Db:
+    stock: map Item to option int
     operation read(): int = now
 role Node:
     async on request Look:
@@ -52,6 +56,11 @@ class Shifted(SystemClock):
 
     def wall(self):
         return time.time_ns() + int(self.seconds * SECOND)
+
+
+def built(text, path):
+    path.write_text(emit(compile_text(text).protocol, spec_path="test.accord", proved=False))
+    return path
 
 
 async def look(nodes, id):
@@ -86,6 +95,9 @@ def test_a_jump_stops_its_node_alone_and_leaves_no_trace(tmp_path, seconds):
         await look(nodes, "n2")
         assert [nodes[id].health().ok for id in ("n1", "n2", "n3")] == [False, True, True]
         assert {line["node"] for line in nodes.logged("clock skew bound broken")} == {"n1"}
+        assert nodes.logged("another clock is beyond the skew")
+        assert nodes.metric("n2", "clock_violations_total", peer="n1") >= 1
+        assert nodes.metric("n1", "clock_violations_total", peer="n1") == 1
         clock.seconds = 0
         assert first.time < (await request).time <= time.time() * 1000
         assert nodes["n1"].health().ok
@@ -127,10 +139,16 @@ def test_now_never_decreases_across_a_restart(tmp_path):
 
 
 @pytest.mark.ci
-@pytest.mark.parametrize("engine", ["sqlite", "postgresql"])
+@pytest.mark.parametrize("engine", ["sqlite", "postgresql", "mapped"])
 def test_a_node_is_held_to_its_database(tmp_path, engine):
-    url = f"sqlite:///{tmp_path}/db" if engine == "sqlite" else postgresql.shared().database()
-    nodes, clock = Nodes(module_of(ASKS), {"Node": 1}, tmp_path, services={"Db": url}), Shifted(5)
+    url = f"sqlite:///{tmp_path}/db" if engine != "postgresql" else postgresql.shared().database()
+    if engine == "mapped":
+        key, number = sa.Column("key", sa.Text, primary_key=True), sa.BigInteger
+        table = sa.Table("stock", sa.MetaData(), key, sa.Column("n", number, nullable=False))
+        table.create(sa.create_engine(url, poolclass=sa.NullPool))
+        url = Tables(url, stock=Rows(table, key="key", value="n")).waive("audit", "models", "guard")
+    module = load(built(ASKS, tmp_path / f"asks_{engine}.py"))
+    nodes, clock = Nodes(module, {"Node": 1}, tmp_path, services={"Db": url}), Shifted(5)
 
     async def body():
         await nodes.start("n1", clock=clock)
@@ -189,6 +207,50 @@ def test_a_peer_that_has_gone_does_not_vouch_for_a_clock():
         assert monitor.permits() == permits
 
 
+def test_sqlite_does_not_vouch_for_the_clock_that_it_shares():
+    monitor = monitor_with(system := Manual(), ["file", "server"])
+    monitor.hear_database("file", ClockReading(time.monotonic(), system.day, False, True))
+    monitor.hear_database("server", ClockReading(time.monotonic(), 2 * system.day, False, False))
+    assert not monitor.permits()
+
+
+def test_an_idle_database_is_measured_again():
+    monitor, asked = monitor_with(system := Manual(), []), []
+
+    async def main():
+        monitor.begin(list, lambda: asked.append(system.up), lambda: None)
+        system.up, system.day = system.up + 6 * SECOND, system.day + 6 * SECOND
+        await eventually(lambda: len(asked) == 2)
+        monitor.close()
+
+    asyncio.run(main())
+
+
+@pytest.mark.ci
+def test_a_node_that_is_stopped_while_it_waits_keeps_its_variables(tmp_path):
+    text = LOOKS + "    looks: int\n    timer soon after 10\n    on start: arm soon\n"
+    text += "    on timeout soon:\n        looks += 1\n        arm soon\n"
+    nodes, clock = Nodes(module_of(text), {"Node": 1}, tmp_path), Shifted()
+
+    async def start(**more):
+        (application := Recorder(None)).pause_on_stop = True
+        await nodes.start("n1", app=application, **more)
+
+    async def body():
+        await start(clock=clock)
+        await eventually(lambda: nodes["n1"].code.looks > 2)
+        clock.seconds = -100
+        await eventually(lambda: not nodes["n1"].health().ok)
+        await asyncio.sleep(0.05)
+        before = nodes["n1"].code.looks
+        await nodes["n1"].stop()
+        await start()
+        assert nodes["n1"].code.looks >= before
+        await eventually(lambda: nodes["n1"].code.looks > before)
+
+    nodes.run(body)
+
+
 def test_a_service_on_raft_cannot_keep_the_bound():
     module = module_of(ASKS)
     declaration = Declaration(module, "Db", cluster_with(module, {"Node": 1}, {}), {})
@@ -198,8 +260,7 @@ def test_a_service_on_raft_cannot_keep_the_bound():
 
 @pytest.mark.ci
 def test_the_recipe_runs_as_processes_and_a_shifted_clock_stops_its_node(tmp_path):
-    protocol = compile_text(LEASE.replace("every 5000", "every 50")).protocol
-    (path := tmp_path / "lease.py").write_text(emit(protocol, spec_path="x.accord", proved=False))
+    path = built(LEASE.replace("every 5000", "every 50"), tmp_path / "lease.py")
 
     async def steps(cluster):
         await asyncio.sleep(0.4)

@@ -63,7 +63,7 @@ class StepText:
     `node` takes it; `what` happens to it (`on Prepare(b1)`, `crash`); `sender` is the node a
     message came from; `choices` were made by the node or its application (`fresh = b1`).
     `duplicate_of` is the number, from 1, of the step that first delivered the same message.
-    `now` is the node's clock, if it has one. `event` is what the step does to a call.
+    `now` is the reading of the step's `clock`. `event` is what the step does to a call.
     `timeout` is the end of an `await sleep`, or a call by other code, as a scenario has it.
     """
 
@@ -75,6 +75,7 @@ class StepText:
     now: int | None = None
     event: calls.CallEvent | None = None
     timeout: str | None = None
+    clock: str = "now"
 
     def __str__(self) -> str:
         text = f"{self.node}: {self.what}"
@@ -85,7 +86,7 @@ class StepText:
         if self.duplicate_of is not None:
             text += f" (duplicate of step {self.duplicate_of})"
         if self.now is not None:
-            text += f" (now = {self.now})"
+            text += f" ({self.clock} = {self.now})"
         return text
 
 
@@ -245,7 +246,11 @@ def describe_steps(model: Model, trace: Trace, again: bool = False) -> list[Step
         text, trigger = describe_step(painter, step, state), step.action.trigger
         if model.clocks is not None and model.clocks.clock_of(step.action.node.sort) is not None:
             now = evaluate(model.clocks.reading(step.action.node), state, step.arguments)
-            text = replace(text, now=cast(int, now))
+            call = calls.part_of(model, step.action)  # it is shown as a step of the caller
+            clock = (
+                f"{step.action.role}.now" if call and call[0].service == step.action.role else "now"
+            )
+            text = replace(text, now=cast(int, now), clock=clock)
         if isinstance(trigger, Received) and trigger.message not in once:
             assert text.sender is not None
             delivery = text.node, text.what, text.sender

@@ -44,7 +44,7 @@ def sent(place: Context, node: tree.SentExpression) -> checked.Expression:
     found, wildcards = event(place, node, subject)
     if not isinstance(subject, checked.Message):
         require_role(place, node, subject, found.sender)
-    return for_some(wildcards, with_named_literals(place.scope, found, "exists"))
+    return for_some(wildcards, with_named_literals(place.scope, found))
 
 
 def event(

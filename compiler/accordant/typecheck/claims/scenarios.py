@@ -541,7 +541,7 @@ class _ScenarioCheck:
         what = expected[0].what
         if isinstance(what, tree.Name):
             return self._violated(what)
-        formula = with_named_literals(self.place.scope, self.place.check(what, BOOL), "exists")
+        formula = with_named_literals(self.place.scope, self.place.check(what, BOOL))
         check_formula_counting(formula, self.symbols.diagnostics)
         return terms.all_of((*self.literals, formula), formula.span) if self.literals else formula
 

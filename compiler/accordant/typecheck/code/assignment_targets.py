@@ -62,9 +62,11 @@ def _variable(code: Expressions, name: tree.Name) -> Place | None:
         code.symbols.declarations.note(name)
     variable = own.get(name.text) or code.symbols.ghosts.get(name.text)
     if local is not None and variable is None:  # or else it was reported that it hides the variable
-        message = f"`{name.text}` is bound in this handler and is immutable"
-        help_ = "only variables of the role can be assigned, and outside objects and migrations "
-        help_ += "also the names that a `let` binds"
+        message = f"`{name.text}` is a local name, and is immutable"
+        help_ = (
+            "assign a variable, or a copy that a `let` binds; in an object or a migration, bind "
+        )
+        help_ += "a new name instead"
         if local in code.scope.assignable:
             message = f"the local `{name.text}` can't be assigned in a `for` without `await`"
             help_ = "such a loop covers all elements at once: use `sum`, `any` or a comprehension"

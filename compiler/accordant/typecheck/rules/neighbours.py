@@ -4,8 +4,8 @@ In a handler a neighbour is computed, so it may stand wherever a value may. In a
 relation between two values, `j = i.next`: a term for it would be a function from a type to itself,
 with which a solver can build new values without end. So elsewhere, and under quantifiers and in the
 condition of a `clear`, where the value depends on a bound name, it is one side of a comparison.
-A counter's literal, and any neighbour in an outline, is first given a name by such a comparison.
-Every value has exactly one next and one previous value, so `forall` and `exists` say the same.
+A neighbour in an outline, and a counter's literal in an event or an expectation, is first given a
+name by such a comparison.
 """
 
 from collections.abc import Iterator
@@ -30,13 +30,15 @@ def with_named_neighbours(scope: Scope, formula: Expression) -> Expression:
     return formula
 
 
-def with_named_literals(
-    scope: Scope, formula: Expression, kind: Literal["forall", "exists"]
-) -> Expression:
-    """Turn `p(1)` into `forall j: j = 1 implies p(j)`, or `exists j: j = 1 and p(j)`."""
+def with_named_literals(scope: Scope, formula: Expression) -> Expression:
+    """Turn `p(1)` into `exists j: j = 1 and p(j)`, where `p` is an event or an expectation.
+
+    A finite instance may lack the value. No event has it then, and no execution meets the
+    expectation. Any other formula might be true all the same, so it is not rewritten.
+    """
     literals = dict.fromkeys(filter(is_literal, _computed(formula)))
     for value in sorted(literals, key=lambda one: -len(walk.steps(one)[1])):  # 2 contains 1
-        formula = _named(scope, formula, value, kind)
+        formula = _named(scope, formula, value, "exists")
     return formula
 
 

@@ -189,7 +189,11 @@ class DriftMonitor:
             "Estimate of how much faster a peer's clock runs than this node's; 0.01 is 1 percent.",
             labels=["peer"],
         )
-        for peer, count in self.violations.items():
+        counts = dict(self.violations)
+        for name, count in self._skew.violations.copy().items() if self._skew else ():
+            peer = name or next(own for own in counts if own not in self._comparisons)
+            counts[peer] = counts.get(peer, 0) + count
+        for peer, count in counts.items():
             broken.add_metric([peer], count)
         for peer, comparison in self._comparisons.items():
             rate.add_metric([peer], comparison.rate)

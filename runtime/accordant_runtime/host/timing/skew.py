@@ -11,11 +11,13 @@ as many as those that are not, its own included. So it stops if it cannot tell w
 
 import asyncio
 import time
+from collections import Counter
 from collections.abc import Callable, Collection, Mapping
 from typing import Any, Final, NamedTuple
 
 from accordant_runtime.contract import NANOSECONDS
 from accordant_runtime.host.node_clock import RESERVED, SystemClock, WallClock
+from accordant_runtime.services.connection import ClockReading
 
 _SECOND: Final = 1000 * NANOSECONDS
 _FIRST_WAIT: Final = _SECOND
@@ -53,10 +55,14 @@ class SkewMonitor:
         self._widening = 2 * drift[0] / drift[1] + _OSCILLATOR
         self._offsets: dict[str, _Offset] = {}  # the threads of databases write it too
         self._others: Callable[[], Collection[str]] = tuple
+        self._local: set[str] = set()  # these read this machine's clock, and so cannot confirm it
+        self._beyond: Collection[str] = ()
         self._is_first = True
         self._is_waiting = False
         self._alarm: asyncio.TimerHandle | None = None
         self.problem: str | None = None
+        self.violations = Counter[str]()
+        """How often each clock went beyond the bound; under "", how often the node stopped."""
 
     def begin(
         self,
@@ -85,8 +91,11 @@ class SkewMonitor:
                 low, high = max(low, least), min(high, most)
         self._offsets[name] = _Offset(low, high, answered)
 
-    def hear_database(self, name: str, asked: float, reading: int, is_read: bool) -> str | None:
+    def hear_database(self, name: str, heard: ClockReading) -> str | None:
         """Learn a database's clock; see `Caller.compare_clock`. It is for any thread."""
+        asked, reading, is_read, is_local = heard
+        if is_local:
+            self._local.add(name)
         self.add(name, self.system.elapsed() - int((time.monotonic() - asked) * _SECOND), reading)
         beyond, agreeing, _ = self._compare()
         if name in beyond and (is_read or len(beyond) > agreeing):
@@ -106,6 +115,8 @@ class SkewMonitor:
         elif len(beyond) > agreeing and not self._is_first:
             problem = self._described(beyond)
         self._report(problem)
+        if not self._is_first:
+            self._report_others(beyond)
         if problem is not None or missing or self._is_first:
             self._is_waiting = True
             return False
@@ -131,7 +142,7 @@ class SkewMonitor:
             ahead = max(low + before - wall, 0) + min(high + after - wall, 0)
             if abs(ahead) > self._skew * NANOSECONDS:
                 beyond[name] = ahead
-            elif after - offset.measured < _FRESH:
+            elif after - offset.measured < _FRESH and name not in self._local:
                 agreeing += 1
         return beyond, agreeing, wall - before
 
@@ -144,6 +155,7 @@ class SkewMonitor:
 
     def _report(self, problem: str | None) -> None:
         if problem is not None and self.problem is None:
+            self.violations[""] += 1
             self._logger.error(
                 "clock skew bound broken",
                 reason=problem,
@@ -153,12 +165,26 @@ class SkewMonitor:
             self._logger.info("clocks agree again")
         self.problem = problem
 
+    def _report_others(self, beyond: Mapping[str, int]) -> None:
+        """Say which clocks have gone beyond the bound: two that differ so may both go on."""
+        for name in beyond.keys() - self._beyond:
+            self.violations[name] += 1
+            if self.problem is None:
+                self._logger.error(
+                    "another clock is beyond the skew",
+                    reason=self._described({name: beyond[name]}),
+                    risk="unless its node stops, properties that depend on clocks may not hold",
+                )
+        self._beyond = beyond.keys()
+
     def _watch(self) -> None:
         """Check also while no event arrives, and measure databases that get no calls."""
         if self.permits() and self._is_waiting:
             self._is_waiting = False
             self._resume()
-        if (now := self.system.elapsed()) > self._asked + _SECOND and self._compare()[0]:
+        if (now := self.system.elapsed()) > self._asked + (
+            _SECOND if self._beyond else _FRESH // 2
+        ):
             self._asked = now
             self._ask_databases()
         delay = _WHILE_WAITING if self._is_waiting else _OTHERWISE

@@ -145,6 +145,10 @@ class MappedConnection:
         self._retrying = asyncio.Lock()
         self._rechecking: asyncio.Task[None] | None = None
 
+    async def compare_clock(self) -> None:
+        """Have the caller compare the database's clock with its own."""
+        await self._inner.compare_clock()
+
     @property
     def seen(self) -> str:
         """A mark of the latest state that this connection has seen."""

@@ -47,6 +47,7 @@ from accordant_runtime.services import watching
 from accordant_runtime.services.connection import (
     BrokenPlace,
     Caller,
+    ClockReading,
     LastAnswer,
     Reconnects,
     ServiceError,
@@ -801,7 +802,9 @@ class DatabaseConnection:
         if self._compare_clock is None:
             return None
         is_read = not self._timed.isdisjoint(call.operation for call in calls)
-        return self._compare_clock(self._asked, begun.now * NANOSECONDS, is_read)
+        is_file = self._takes_turns
+        reading = ClockReading(self._asked, begun.now * NANOSECONDS, is_read, is_local=is_file)
+        return self._compare_clock(reading)
 
     def _usual_reads(self, calls: Sequence[QueuedCall]) -> Iterator[Read]:
         for call in calls:
