@@ -21,13 +21,13 @@ from collections.abc import Collection, Hashable, Mapping
 from dataclasses import dataclass
 from pathlib import Path
 
+from accordant.finite.domains.structure import Structure, Value
 from accordant.finite.steps.priority import HandlerPriority
 from accordant.finite.steps.successors import machine
-from accordant.finite.structure import Structure, Value
 from accordant.frontend import compile_file
 from accordant.model.system import Action, Model, Property
 from accordant.model.term import Symbol, Var, conjunction, conjuncts, symbols_of
-from accordant.modelcheck.replay import chosen
+from accordant.modelcheck.executions.replaying import chosen
 from accordant.native.engine import Engine, Limits
 from accordant.native.source import write
 from accordant.native.symmetry import symmetric_sorts

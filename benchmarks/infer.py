@@ -27,8 +27,8 @@ from accordant.diagnostics import Source
 from accordant.frontend import Compiled, compile_source
 from accordant.inference.find import Found
 from accordant.model.term import And, Iff, Implies, Or, Quantified, Term
-from accordant.pipeline.proof.claims import VerifyOptions, decide_claims
-from accordant.pipeline.proof.declarations import extended
+from accordant.pipeline.proof.lemmas.claims import VerifyOptions, decide_claims
+from accordant.pipeline.proof.lemmas.declarations import extended
 from accordant.syntax import load
 
 from benchmarks.checking import ROOT, source_tree

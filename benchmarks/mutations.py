@@ -40,13 +40,13 @@ from accordant.diagnostics.render import render
 from accordant.finite.domains.integers import has_integers
 from accordant.lower.protocol import lower
 from accordant.model.system import Model
-from accordant.modelcheck.bug_search import Search
-from accordant.pipeline.proof.claims import VerifyOptions, decide_claims
+from accordant.modelcheck.bugs.bug_search import ViolationSearch
+from accordant.pipeline.proof.lemmas.claims import VerifyOptions, decide_claims
 from accordant.prove.encoding.relational import relationalise
-from accordant.prove.obligations import obligations
+from accordant.prove.obligations.generation import obligations
+from accordant.prove.obligations.request import Resources, Stopping
 from accordant.prove.quorums.facts import prove_facts, usable
-from accordant.prove.request import Resources, Stopping
-from accordant.prove.solve import NOT_ASKED, solve
+from accordant.prove.solving.scheduling import NOT_ASKED, solve
 from accordant.syntax import load, parse
 from accordant.syntax import tree as syntax
 from accordant.typecheck import check
@@ -356,7 +356,7 @@ def verdict_on(
     Most that is wrong with a protocol shows in a random execution at once; a proof that is not
     there takes much longer to look for. An invariant or a fact is no part of the protocol.
     """
-    search = None if kind in SAME_PROTOCOL else Search(only_what_is_wanted(model))
+    search = None if kind in SAME_PROTOCOL else ViolationSearch(only_what_is_wanted(model))
     execution = None if search is None else search.novelty.violation(None, budget.walks)
     if execution is None:
         end = time.monotonic() + budget.proof

@@ -11,7 +11,7 @@ from pathlib import Path
 
 from accordant.diagnostics import Source
 from accordant.frontend import compile_source
-from accordant.pipeline.proof.claims import VerifyOptions
+from accordant.pipeline.proof.lemmas.claims import VerifyOptions
 from accordant.pipeline.proof.stages.of_spec import prove_without_inference
 
 _SPECS = Path(__file__).parent.parent / "tests" / "inference" / "derived"

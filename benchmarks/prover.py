@@ -29,15 +29,17 @@ from accordant.diagnostics.render import render
 from accordant.frontend import compile_file
 from accordant.model.system import Model
 from accordant.prove.encoding.relational import relationalise
-from accordant.prove.goals import Task
-from accordant.prove.obligations import obligations
+from accordant.prove.goals.goal import Task
+from accordant.prove.obligations.generation import obligations
+from accordant.prove.obligations.request import Resources, Stopping, Strategy
 from accordant.prove.quorums.facts import prove_facts, usable
-from accordant.prove.request import Resources, Stopping, Strategy
-from accordant.prove.solve import Answer, solve
 from accordant.prove.solvers.attempts import Attempt
 from accordant.prove.solvers.engines import Engines, Outcome
 from accordant.prove.solvers.prover import Finding, Prover
+from accordant.prove.solving.scheduling import Answer, solve
 from accordant.verdict import Proved
+
+from benchmarks.without import without_proof_files
 
 HEAD = f"{'spec':<24} {'seed':>4} {'given':>6} {'open':>5} {'all':>8} {'slowest':>8}  which"
 
@@ -127,7 +129,7 @@ def attempts(specs: Sequence[Path], timeout: float) -> int:
     statuses = set()
     print(f"{'made':>7} {'proofs':>7} {'time':>9}  attempt")
     for spec in specs:
-        with recording() as made:
+        with recording() as made, without_proof_files():
             result = accordant.verify(spec, infer=False, cache=False, jobs=1, timeout=timeout)
         print(f"{spec}: {result.status}")
         print_attempts(made)

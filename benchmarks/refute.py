@@ -31,7 +31,7 @@ from typing import NamedTuple
 
 from accordant.deadline import budget
 from accordant.frontend import compile_file
-from accordant.modelcheck.bug_search import Search, claim_names
+from accordant.modelcheck.bugs.bug_search import ViolationSearch, claim_names
 from accordant.native.build import using_cores
 
 FOLDER = Path(__file__).parent
@@ -63,7 +63,7 @@ def run(template: Path, *arguments: str) -> Run:
 def search_alone(path: Path, seconds: float) -> None:
     """Print the number of steps of a counterexample, if the search finds one."""
     gc.set_threshold(200_000)  # as in a command
-    search = Search(model := compile_file(path).model)
+    search = ViolationSearch(model := compile_file(path).model)
     names = [name for name in claim_names(model) if name not in search.novelty.invariants]
     with using_cores(1), budget(seconds):
         if found := search.find(names or claim_names(model), inf):

@@ -5,12 +5,12 @@ from collections.abc import Mapping
 from accordant.finite.domains.collections import LENGTH
 from accordant.finite.domains.integers import RADIUS
 from accordant.finite.domains.rigid import all_sets
-from accordant.finite.structure import Structure
+from accordant.finite.domains.structure import Structure
 from accordant.model.sorts import SetSort
 from accordant.model.system import Model
 from accordant.modelcheck.instances.initial_states import starts
-from accordant.modelcheck.instances.scenario_carriers import small_sets
-from accordant.modelcheck.instances.scope import Sizes, carriers, with_parameters
+from accordant.modelcheck.sizes.scenario_carriers import small_sets
+from accordant.modelcheck.sizes.scope import Sizes, carriers, with_parameters
 
 
 def instance(model: Model, sizes: Mapping[str, int] | None = None) -> Structure:

@@ -12,7 +12,7 @@ from accordant.diagnostics import Source
 from accordant.frontend import compile_source
 from accordant.model.system import Model
 from accordant.model.term import Term, children
-from accordant.pipeline.proof.claims import VerifyOptions, decide_claims
+from accordant.pipeline.proof.lemmas.claims import VerifyOptions, decide_claims
 from accordant.prove.hypotheses.used_assumptions import work_of
 
 _STATEMENTS = {

@@ -20,8 +20,8 @@ from accordant.deadline import allowance, meter
 from accordant.diagnostics import Diagnostics, SpecError
 from accordant.frontend import compile_file, compile_source
 from accordant.model.system import Model
+from accordant.modelcheck.bugs.search import NoveltySearch
 from accordant.modelcheck.instances.needs import claim_needs
-from accordant.modelcheck.novelty.search import NoveltySearch
 from accordant.mutation.edits import units
 from accordant.native.build import using_cores
 from accordant.syntax.parser import parse

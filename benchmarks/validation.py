@@ -21,7 +21,7 @@ from accordant.frontend import compile_file
 from accordant.options.settings import VerifySettings
 from accordant.pipeline.checks.validator_run import validated
 from accordant.pipeline.verify import report_on
-from accordant.prove.observer import Observer
+from accordant.prove.obligations.observer import Observer
 
 _SECONDS = 3600.0
 

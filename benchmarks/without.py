@@ -2,8 +2,8 @@
 
     python -m benchmarks.without STAGE[,STAGE…] SPEC [OPTION …]
 
-The options are those of `accordant verify`, whose `--profile` shows the names of the stages. The
-cache is not used.
+The options are those of `accordant verify`, whose `--profile` shows the names of the stages.
+Neither the cache nor a proof file is used.
 """
 
 import argparse
@@ -26,6 +26,11 @@ def without(*stages: str) -> AbstractContextManager[object]:
     return patch.object(VerifySettings, "skip", stages)
 
 
+def without_proof_files() -> AbstractContextManager[object]:
+    """Return a context in which this process finds every proof anew."""
+    return patch("accordant.cache.hints._lines", lambda path: ())
+
+
 def main(arguments: Sequence[str] | None = None) -> int:
     """Print the report of `verify`, and return its exit code."""
     parser = argparse.ArgumentParser(prog="python -m benchmarks.without")
@@ -36,7 +41,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
         skipping = without(*options.stages.split(","))
     except ValueError as error:
         parser.error(str(error))
-    with skipping:
+    with skipping, without_proof_files():
         return accordant(["verify", "--no-cache", *options.rest])
 
 

@@ -3,11 +3,11 @@
 from dataclasses import replace
 
 from accordant.deadline import Deadline, budget
-from accordant.modelcheck.bug_search import Search, SearchOptions
-from accordant.pipeline.proof import claims
-from accordant.pipeline.proof.linearizable import with_objects
+from accordant.modelcheck.bugs.bug_search import SearchOptions, ViolationSearch
+from accordant.pipeline.proof.lemmas import claims
+from accordant.pipeline.proof.liveness.linearizable import with_objects
 from accordant.pipeline.proof.stages.state import Verdicts, with_answers
-from accordant.prove.observer import NOBODY
+from accordant.prove.obligations.observer import NOBODY
 from accordant.prove.options import VerifyOptions
 
 BRIEF = 1.0
@@ -31,7 +31,7 @@ def decide_claims(model, options=None, observer=NOBODY, findings=None):
 
 
 def answers(report, options):
-    search, found = Search(report.model, SearchOptions(seed=options.seed)), {}
+    search, found = ViolationSearch(report.model, SearchOptions(seed=options.seed)), {}
     asked = [r.property.name for r in report.properties if r.status == "unknown" and r.execution]
     invariants = search.novelty.invariants
     work = min(BRIEF, options.search_seconds) if report.executions else options.search_seconds

@@ -2,7 +2,7 @@
 
 import time
 
-from accordant.pipeline.proof.time_limit import TimeLimit
+from accordant.pipeline.proof.obligations.time_limit import TimeLimit
 
 
 def slow_while(monkeypatch, doing, seconds):

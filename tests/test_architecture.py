@@ -3,6 +3,7 @@
 import ast
 import re
 import subprocess
+from collections import Counter
 from collections.abc import Iterator
 from functools import cache
 from graphlib import CycleError, TopologicalSorter
@@ -45,8 +46,36 @@ LIBRARIES = {
 """The libraries that one room alone may know."""
 
 
+SEARCHES = tuple(map(full, ("finite", "native", "modelcheck", "inference", "prove", "pipeline")))
+"""The packages whose folders have an entry module: their `__init__.py`."""
+
+MOST_FILES = 35
+
+
+def folder(name: str) -> str:
+    """Return the package that a module is in; for a package, itself."""
+    return name if NAMES[name].name == "__init__.py" else name.rpartition(".")[0]
+
+
+def is_entry(name: str) -> bool:
+    return name in NAMES and folder(name) == name and room(name) in SEARCHES
+
+
+@cache
+def listed(entry: str) -> dict[str, str]:
+    """Return the full name of everything that an entry module lists, by its name there."""
+    return {name.rpartition(".")[2]: name for _, name in imported(NAMES[entry])}
+
+
+def defined(name: str) -> str:
+    """Return the full name of what is imported through an entry module, where it is defined."""
+    entry, _, own = name.rpartition(".")
+    return listed(entry).get(own, name) if is_entry(entry) else name
+
+
 def module(name: str) -> str:
     """Return the module that has what is imported as `name`: itself, or what it is in."""
+    name = defined(name)
     return name if name in NAMES else name.rpartition(".")[0]
 
 
@@ -91,6 +120,10 @@ def test_the_map_names_files_that_are_there(page: str) -> None:
     assert [name for name in named if not any(f.endswith("/" + name) for f in files)] == []
 
 
+def test_the_map_is_short() -> None:
+    assert len((ROOT / "ARCHITECTURE.md").read_text("utf-8").split()) <= 4_500
+
+
 def test_the_map_names_folders_that_are_there() -> None:
     named = re.findall(r"`([\w/]+/)`", (ROOT / "ARCHITECTURE.md").read_text("utf-8"))
     files = "\n".join(f"/{path.relative_to(ROOT)}" for path in tracked())
@@ -115,9 +148,9 @@ def test_only_one_package_may_import_from_a_later_tier() -> None:
 
 
 def test_the_core_uses_few_names_of_the_searches() -> None:
-    listed = imports(NAMES["accordant.searches"])
-    assert {room(name) for _, name in listed} == MAY_IMPORT["accordant.searches"]
-    assert len(listed) <= 30
+    names = imports(NAMES["accordant.searches"])
+    assert {room(name) for _, name in names} == MAY_IMPORT["accordant.searches"]
+    assert len(names) <= 30
 
 
 @pytest.mark.ci
@@ -140,11 +173,63 @@ def test_no_modules_import_each_other() -> None:
     needs = {
         name: {needed for _, found in imports(path) if (needed := module(found)) != name}
         for name, path in NAMES.items()
+        if not is_entry(name)
     }
     try:
         TopologicalSorter(needs).prepare()
     except CycleError as circle:
         pytest.fail(" -> ".join(reversed(circle.args[1])))
+
+
+def between_folders() -> Iterator[tuple[str, str, str]]:
+    """Yield each import of another folder that has an entry module: where, from where, and what."""
+    for name, path in NAMES.items():
+        for line, found in imports(path) if name.startswith("accordant.") else ():
+            if any(within(found, package) for package in SEARCHES):
+                source = found.rpartition(".")[0]
+                if folder(source) != folder(name):
+                    yield f"{path}:{line}", folder(name), found
+
+
+@pytest.mark.ci
+def test_a_folder_is_used_only_through_its_entry_module() -> None:
+    wrong = [
+        f"{place}: import {found} from its folder, whose __init__.py must list it"
+        for place, _, found in between_folders()
+        for source, _, own in [found.rpartition(".")]
+        if not is_entry(source) or not (own in listed(source) or own.isupper())
+    ]
+    assert wrong == []
+
+
+@pytest.mark.ci
+def test_an_entry_module_lists_only_what_other_folders_use() -> None:
+    used = {found for _, _, found in between_folders()}
+    names = [(entry, *pair) for entry in filter(is_entry, NAMES) for pair in listed(entry).items()]
+    assert [name for entry, own, name in names if f"{entry}.{own}" not in used] == []
+    assert [name for entry, _, name in names if folder(module(name)) != entry] == []
+    # Importing a module of the same name would replace the listed name.
+    assert [
+        n for entry, own, n in names if n != f"{entry}.{own}" and f"{entry}.{own}" in NAMES
+    ] == []
+
+
+@pytest.mark.ci
+def test_no_folders_import_each_other() -> None:
+    needs: dict[str, set[str]] = {}
+    for _, own, found in between_folders():
+        if room(own) in SEARCHES:
+            needs.setdefault(own, set()).add(folder(module(found)))
+    try:
+        TopologicalSorter(needs).prepare()
+    except CycleError as circle:
+        pytest.fail(" -> ".join(reversed(circle.args[1])))
+
+
+def test_no_folder_with_an_entry_module_is_large() -> None:
+    files = Counter(path.parent for path in tracked())
+    sizes = {name: files[ROOT / NAMES[name].parent] for name in filter(is_entry, NAMES)}
+    assert {name: size for name, size in sizes.items() if size > MOST_FILES} == {}
 
 
 def reachable(package: str, without: str = "") -> set[str]:
@@ -153,8 +238,9 @@ def reachable(package: str, without: str = "") -> set[str]:
     pending = list(found)
     while pending:
         name = pending.pop()
-        listed = () if name in PACKAGES else imports(NAMES[name])  # public names, for users
-        needed = {name.rpartition(".")[0], *(module(one) for _, one in listed)}
+        only_lists = name in PACKAGES or is_entry(name)  # each name is loaded when it is used
+        own = () if only_lists else imports(NAMES[name])
+        needed = {name.rpartition(".")[0], *(module(one) for _, one in own)}
         needed.discard(without)
         pending += (needed & NAMES.keys()) - found
         found |= needed & NAMES.keys()
@@ -196,9 +282,8 @@ def test_reports_are_functions_of_documents_and_import_no_engine() -> None:
 
 def test_the_engines_of_a_proof_import_no_wording() -> None:
     proof = ROOT / "compiler/accordant/pipeline/proof"
-    deciding = [
-        proof / f"{name}.py" for name in ("claims", "induction", "extended_proof", "unfinished")
-    ]
+    lemmas = ("claims", "extended_proof", "unfinished_report")
+    deciding = [*proof.glob("obligations/*.py"), *(proof / f"lemmas/{n}.py" for n in lemmas)]
     deciding += proof.glob("stages/*.py")
     wording = re.compile(r"from accordant\.(describe|report)\b")
     assert [path.name for path in deciding if wording.search(path.read_text("utf-8"))] == []

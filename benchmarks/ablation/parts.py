@@ -66,7 +66,7 @@ def _no_compiler(*arguments: object) -> None:
 
 PARTS: Final[dict[str, Stubbed | Rows]] = {
     # Searches for counterexamples.
-    "novelty": Stubbed("modelcheck.novelty.search.NoveltySearch.find", _none),
+    "novelty": Stubbed("modelcheck.bugs.search.NoveltySearch.find", _none),
     "bmc": Stubbed("modelcheck.small_instance.bounded_search.SymbolicSearch.violation", _none),
     "native-scenarios": Stubbed("modelcheck.scenarios.check.seek", _no_compiler),
     "linearizability": Stubbed("modelcheck.linearizability.check.decide", _unknown),
@@ -74,7 +74,7 @@ PARTS: Final[dict[str, Stubbed | Rows]] = {
     "stable": Stubbed("modelcheck.liveness.stable.check.StableNetwork.verdict", _unknown),
     "possible": Stubbed("modelcheck.liveness.possible._Reachability.verdict", _unknown),
     "livelocks": Stubbed("modelcheck.liveness.eventually.find_livelock", _none),
-    "probe": Stubbed("modelcheck.liveness.probe._Search.counterexample", _none),
+    "probe": Stubbed("modelcheck.liveness.probe._DeepStateSearch.counterexample", _none),
     "new-values": Stubbed(
         "modelcheck.liveness.new_values.lasso_search.search", lambda *_: Findings()
     ),
@@ -88,7 +88,9 @@ PARTS: Final[dict[str, Stubbed | Rows]] = {
     "simplifications": Stubbed("inference.schedule.simplifications", _empty),
     "quorum-facts": Stubbed("inference.quorum_facts._claims", _empty),
     "seeds": Stubbed("inference.source.seeds", lambda *_: []),
-    "liveness-lemmas": Stubbed("pipeline.proof.liveness_additions._derived", lambda *_: []),
+    "liveness-lemmas": Stubbed(
+        "pipeline.proof.liveness.liveness_additions._derived", lambda *_: []
+    ),
     # Families of derived lemmas.
     "dataflow": Stubbed("inference.derived.derivation.lemmas", _empty),
     "fresh": Stubbed("inference.derived.fresh.lemmas", _empty),
@@ -107,15 +109,13 @@ PARTS: Final[dict[str, Stubbed | Rows]] = {
     "issuers": Stubbed("inference.derived.places.kept", _none),
     "stages": Stubbed("inference.derived.stages.Stages.passed", _empty),
     # Engines of the prover, and its choices of what to give them.
-    "light": Stubbed("prove.solvers.light.Light._by_matching", lambda *_: ("unknown", frozenset())),
-    "relevance": Stubbed("prove.hypotheses.relevance.Relevance._holds_without", _none),
+    "light": Stubbed("prove.light.attempt.Light._by_matching", lambda *_: ("unknown", frozenset())),
+    "relevance": Stubbed("prove.light.relevance.Relevance._holds_without", _none),
     "parts": Stubbed("prove.hypotheses.parts.Parts.theory_for", _none),
     "without-maps": Stubbed("prove.hypotheses.without_maps.FirstOrder.task", _none),
-    "corollaries": Stubbed("prove.hypotheses.corollaries.Corollaries.derive", _none),
-    "corollaries-first": Stubbed(
-        "prove.hypotheses.corollaries.Corollaries.beforehand", lambda *_: {}
-    ),
-    "advisor": Stubbed("pipeline.proof.induction.lacks_hints", _none),
+    "corollaries": Stubbed("prove.solving.corollaries.Corollaries.derive", _none),
+    "corollaries-first": Stubbed("prove.solving.corollaries.Corollaries.beforehand", lambda *_: {}),
+    "advisor": Stubbed("pipeline.proof.obligations.induction.lacks_hints", _none),
     "retries": Rows("prove.solvers.attempts._with_retries", lambda _, row: row.efforts == HIGHEST),
     "direct": Stubbed("prove.solvers.direct.Direct.prove", _none),
     "e-matching": Rows(

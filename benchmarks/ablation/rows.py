@@ -25,10 +25,10 @@ from typing import Any, Final, NamedTuple
 from unittest.mock import patch
 
 from accordant.deadline import Deadline
-from accordant.prove.goals import Task
+from accordant.prove.goals.goal import Task
+from accordant.prove.obligations.theory import Effort, Failures, Finding, Theory
 from accordant.prove.solvers import attempts
 from accordant.prove.solvers.prover import Prover
-from accordant.prove.theory import Effort, Failures, Finding, Theory
 
 from benchmarks.ablation.parts import ROWS, row_name
 from benchmarks.ablation.runs import Run

@@ -12,6 +12,7 @@ from typing import Final, NamedTuple
 
 from benchmarks.ablation.parts import part_named
 from benchmarks.ablation.specs import Spec
+from benchmarks.without import without_proof_files
 
 SLOWER: Final = 2
 """A verdict that takes more than so many times as long counts as lost."""
@@ -41,7 +42,7 @@ def _cpu_seconds() -> float:
 
 def _verify(spec: Spec, file: Path, without: str, cache: Path, seconds: float) -> Run:
     part = part_named(without)
-    with nullcontext() if part is None else part.off():
+    with nullcontext() if part is None else part.off(), without_proof_files():
         before = _cpu_seconds()
         status = ThreadPoolExecutor().submit(spec.status, file, cache)
         while not status.done() and _cpu_seconds() - before < seconds:

@@ -50,7 +50,7 @@ lazy from accordant.deadline import OutOfTime
 lazy from accordant.diagnostics import Diagnostic, SpecError
 lazy from accordant.errors import InternalError, UsageError
 lazy from accordant.frontend import compile_file
-lazy from accordant.pipeline.files.modules import load
+lazy from accordant.pipeline.files import load
 lazy from accordant.validation.result import Check, Difference
 
 __all__ = [

@@ -102,7 +102,7 @@ def _resumed[Result](run: Callable[[], Result], context: Context) -> Turns[Resul
         running.throw()  # a suspended greenlet is never collected
 
 
-class Search(Protocol):
+class SharingSearch(Protocol):
     """Something to `run` while it `is_wanted`. It learns how much `work` it has done.
 
     The first search's `credit` is work that does not count against its share.
@@ -119,7 +119,7 @@ class Search(Protocol):
         """Search to the end."""
 
 
-def in_turns[S: Search](
+def in_turns[S: SharingSearch](
     searches: Sequence[S], after_turn: Callable[[], None] = lambda: None
 ) -> Generator[S]:
     """Run searches, the most promising one first; yield each as it ends. Close this when done."""

@@ -11,7 +11,7 @@ from typing import Literal
 from msgspec import Struct, structs
 
 from accordant.diagnostics import Span
-from accordant.finite.structure import Structure, Value
+from accordant.finite.domains import Structure, Value
 from accordant.model.added_steps import Additions, FoundStep
 from accordant.model.system import (
     Action,

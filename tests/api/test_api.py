@@ -176,7 +176,7 @@ def test_a_time_limit_during_shrinking_keeps_the_violation(monkeypatch):
         raise OutOfTime
 
     built = accordant.build("forgetful.accord", unproved=True)
-    monkeypatch.setattr("accordant.pipeline.simulation.simulate.reproduce", too_slow)
+    monkeypatch.setattr("accordant.pipeline.simulation.command.reproduce", too_slow)
     result = accordant.simulate(built, jobs=1)
     assert (result.status, result.schedule) == ("violation", None)
     renders(result)

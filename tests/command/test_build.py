@@ -13,7 +13,8 @@ from tests.command.running import ONCE, run
 @pytest.mark.slow
 def test_a_proved_spec_is_built(work: Path) -> None:
     result = run("build", "once.accord")
-    assert (result.code, result.err) == (0, "")
+    note = "note: the proof file once.accord.proof was written; commit it with its spec\n"
+    assert (result.code, result.err) == (0, note)
     assert result.out.startswith("generated/once.py: written\n  proof checker: ")
     assert "\n  validated (" in result.out
     text = (work / "generated/once.py").read_text()
@@ -40,7 +41,7 @@ def test_a_refusal_says_that_the_time_limit_was_its_cause(work: Path, monkeypatc
     def late(*_):
         raise OutOfTime
 
-    monkeypatch.setattr("accordant.pipeline.proof.claims._Verification.report", late)
+    monkeypatch.setattr("accordant.pipeline.proof.lemmas.claims._Verification.report", late)
     result = run("build", "once.accord")
     assert result.code == 2
     assert "`Once` is not proved, so it is not built: the time limit was reached" in result.err

@@ -46,7 +46,7 @@ MISLEADING = "out of time in the solver with a full link; raise --liveness-state
 
 def _calls_without_cause(path: Path) -> list[str]:
     tree = ast.parse(path.read_text("utf-8"))
-    modules = {"accordant.verdict", "accordant.modelcheck.liveness.reductions"}
+    modules = {"accordant.verdict", "accordant.modelcheck.liveness.fairness.reductions"}
     imports = (one for one in ast.walk(tree) if isinstance(one, ast.ImportFrom))
     imported = {name.name for one in imports if one.module in modules for name in one.names}
     return [

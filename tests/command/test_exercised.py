@@ -6,18 +6,18 @@ import shlex
 import pytest
 from accordant.deadline import budget
 from accordant.describe.proofs.failure import failure_of
-from accordant.modelcheck.bug_search import Search
-from accordant.modelcheck.explicit.exhaustive import ExploreOptions, Schedule, Seen, Visited
-from accordant.modelcheck.explicit.growth import Growth
+from accordant.modelcheck.bugs.bug_search import ViolationSearch
+from accordant.modelcheck.bugs.stalls import Candidate
+from accordant.modelcheck.exercise.handler_sizes import HandlerSizes
+from accordant.modelcheck.explore.exhaustive import ExploreOptions, Schedule, Seen, Visited
+from accordant.modelcheck.explore.growth import Growth
 from accordant.modelcheck.instances.enumeration import growing_scopes
-from accordant.modelcheck.instances.handler_sizes import HandlerSizes
-from accordant.modelcheck.instances.scope import Scope
 from accordant.modelcheck.linearizability.long_histories import LongHistories
 from accordant.modelcheck.liveness import probe
-from accordant.modelcheck.novelty.stalls import Candidate
+from accordant.modelcheck.sizes.scope import Scope
 from accordant.native.build import NoCompiler, compiler
-from accordant.pipeline.proof.claims import VerifyOptions
-from accordant.pipeline.proof.exercised import exercised
+from accordant.pipeline.proof.lemmas.claims import VerifyOptions
+from accordant.pipeline.proof.liveness.exercised import exercised
 from accordant.verdict import DeepBound, Inferred, Possible
 from msgspec.structs import replace
 
@@ -119,7 +119,7 @@ def test_the_sizes_that_are_not_given_still_grow():
 
 @pytest.mark.slow
 def test_no_note_calls_a_handler_unseen_that_a_model_check_has_run(monkeypatch):
-    monkeypatch.setattr(Search, "find_enabled", lambda *given: (frozenset(), "nothing"))
+    monkeypatch.setattr(ViolationSearch, "find_enabled", lambda *given: (frozenset(), "nothing"))
     assert "on_request_rotate" in run("verify", written(CODE), "--no-cache").out
     assert "on_request_rotate" not in run("verify", written(CODE + EVENTUALLY), "--no-cache").out
 

@@ -11,7 +11,7 @@ from tests.modelcheck.test_unfinished_liveness import ECHO, WRONG_PROOF
 
 pytestmark = pytest.mark.ci
 
-MODEL_CHECK = "modelcheck.liveness.eventually.decide"
+MODEL_CHECK = "modelcheck.liveness.eventually.decide_eventually"
 FAILURE = "fails: `always` in line 15 does not follow"
 
 

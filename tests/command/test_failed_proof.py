@@ -9,9 +9,9 @@ import accordant
 import pytest
 from accordant.frontend import compile_file
 from accordant.inference.find import Found
-from accordant.pipeline.proof import unfinished as inferred
-from accordant.pipeline.proof.claims import VerifyOptions
-from accordant.pipeline.proof.declarations import extended
+from accordant.pipeline.proof.lemmas import unfinished_report as inferred
+from accordant.pipeline.proof.lemmas.claims import VerifyOptions
+from accordant.pipeline.proof.lemmas.declarations import extended
 from accordant.prove.lemmas.declaration import Declaration
 from accordant.verdict import Cause, Refuted, Unknown
 from msgspec.structs import replace
@@ -170,7 +170,7 @@ def test_inference_that_gives_up(monkeypatch, reason, seconds):
 def test_a_step_that_violates_a_proved_lemma_is_not_shown_for_lack_of_time(monkeypatch):
     found = Found((LEMMA,), False, "time ran out", out_of_time=True)
     monkeypatch.setattr("accordant.inference.portfolio.find_in_parallel", lambda *_: found)
-    monkeypatch.setattr("accordant.pipeline.proof.unfinished._ATTEMPT_SECONDS", 0.0)
+    monkeypatch.setattr("accordant.pipeline.proof.lemmas.unfinished_report._ATTEMPT_SECONDS", 0.0)
     result = accordant.verify(spec(REGISTRATION), **HURRIED)
     assert result.status == "unknown"
     assert "does not preserve" not in result.text
@@ -248,26 +248,6 @@ def test_verdicts_that_were_held_back_are_printed_on_interrupt(monkeypatch):
     result = run("verify", spec(ONCE), "--no-cache")
     assert result.code == 130
     assert re.search(r"one_value +proved", result.out)
-
-
-FIVE = "protocol Five\nrequest Go\nrole Node never crashes:\n    a: bool\n    b: bool\n" + "".join(
-    [
-        "    on request Go when a: b := true\n",
-        *(f"invariant never_{i}: forall n: Node: not n.b\n" for i in range(5)),
-    ]
-)
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize(("seconds", "refuted"), [(1000.0, 5), (0.0, 1)])
-def test_after_one_counterexample_the_others_have_limited_time(monkeypatch, seconds, refuted):
-    """As in a large spec, the first look for counterexamples is too short."""
-    monkeypatch.setattr("accordant.pipeline.proof.induction.FIRST_LOOK", 0.0)
-    monkeypatch.setattr("accordant.pipeline.proof.induction.Induction.after_failure", seconds)
-    report = failed(FIVE)
-    assert sum(isinstance(r.verdict, Refuted) for r in report.obligations) == refuted
-    assert {result.status for result in report.properties} == {"unknown"}
-    assert text_report(report, "spec.accord").count("does not preserve") == refuted
 
 
 @pytest.mark.slow

@@ -9,8 +9,8 @@ import pytest
 from accordant import heuristics
 from accordant.heuristics import ReplayError
 from accordant.inference import portfolio
+from accordant.modelcheck.bugs.search import NoveltySearch
 from accordant.modelcheck.liveness import probe
-from accordant.modelcheck.novelty.search import NoveltySearch
 from accordant.modelcheck.small_instance.bounded_search import SymbolicSearch
 
 from benchmarks.without import without

@@ -7,9 +7,9 @@ from accordant.cache import Cache
 from accordant.deadline import OutOfTime
 from accordant.frontend import compile_file
 from accordant.inference.counterexample_sources import General
-from accordant.inference.search.loop import Search
-from accordant.pipeline.proof.claims import VerifyOptions
-from accordant.pipeline.proof.declarations import keep, remembered
+from accordant.inference.search.loop import LemmaSearch
+from accordant.pipeline.proof.lemmas.claims import VerifyOptions
+from accordant.pipeline.proof.lemmas.declarations import keep, remembered
 from accordant.pipeline.verify import run_stages
 from accordant.prove.lemmas.declaration import Declaration
 from accordant.verdict import PossibilityResult, Proved, Unknown
@@ -62,9 +62,9 @@ def test_one_property_is_proved_though_time_runs_out_for_another(
     text = f"""{REGISTRATION}
 safety asked: forall a: Applicant, h: Handle: h in a.handles implies requested Register(h)
 """
-    whole, attempts = Search.run, []
+    whole, attempts = LemmaSearch.run, []
 
-    def first_alone(search: Search) -> None:
+    def first_alone(search: LemmaSearch) -> None:
         assert not attempts, "with no search for counterexamples, there is one attempt"
         attempts.append(search)
         asked = search.argument.wanted.pop()
@@ -72,7 +72,7 @@ safety asked: forall a: Applicant, h: Handle: h in a.handles implies requested R
         search.argument.wanted.append(asked)
         raise OutOfTime
 
-    monkeypatch.setattr(Search, "run", first_alone)
+    monkeypatch.setattr(LemmaSearch, "run", first_alone)
     monkeypatch.setattr("accordant.inference.schedule._kinds", lambda *_: ([General], []))
     one, options = compile_file(written(tmp_path, text)), VerifyOptions(search=False)
     report = run_stages(one, options, inference=300.0)
@@ -96,7 +96,7 @@ def test_liveness_gets_only_a_first_look_before_inference(
         given.append(seconds)
         return PossibilityResult(claim, Unknown(f"look {len(given)}"))
 
-    monkeypatch.setattr("accordant.modelcheck.liveness.possible.decide", decide)
+    monkeypatch.setattr("accordant.modelcheck.liveness.possible.decide_possible", decide)
     text = f"{REGISTRATION}\npossible served: exists a: Applicant: a.handles != {{}}\n"
     one, options = compile_file(written(tmp_path, text)), VerifyOptions(timeout=3000.0)
     report = run_stages(one, options, inference=300.0 * is_inferred)

@@ -4,7 +4,7 @@ from pathlib import Path
 
 import accordant
 import pytest
-from accordant.modelcheck.novelty.search import NoveltySearch
+from accordant.modelcheck.bugs.search import NoveltySearch
 from accordant.pipeline.proof.stages import inference
 
 from tests.command.running import run

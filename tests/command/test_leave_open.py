@@ -6,7 +6,7 @@ from pathlib import Path
 import accordant
 import pytest
 from accordant.deadline import OutOfTime, time_left
-from accordant.pipeline.proof.liveness_claims import Liveness
+from accordant.pipeline.proof.liveness.liveness_claims import Liveness
 from accordant.verdict import EventualityResult, Unknown
 from accordant_runtime.caveats import caveats
 

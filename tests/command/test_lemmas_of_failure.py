@@ -9,8 +9,8 @@ import pytest
 from accordant.frontend import compile_file
 from accordant.inference.find import Found, Options, find
 from accordant.inference.patience import STALLED
-from accordant.pipeline.proof import unfinished
-from accordant.pipeline.proof.declarations import extended
+from accordant.pipeline.proof.lemmas import unfinished_report as unfinished
+from accordant.pipeline.proof.lemmas.declarations import extended
 from accordant.pipeline.proof.stages import inference
 from accordant.prove.lemmas.declaration import Declaration
 

@@ -38,7 +38,7 @@ UNNEEDED = (
 
 @pytest.mark.parametrize(
     ("command", "needed"),
-    [("verify", "accordant.prove.solve"), ("build", "accordant.proofcheck.subjects")],
+    [("verify", "accordant.prove.solving.scheduling"), ("build", "accordant.proofcheck.subjects")],
     ids=["verify", "build"],
 )
 def test_a_first_version_with_a_written_proof_of_safety(tmp_path, command, needed):

@@ -11,8 +11,8 @@ import pytest
 import z3
 from accordant import deadline, memory
 from accordant.deadline import Deadline, OutOfMemory, limited
-from accordant.modelcheck.explicit import exhaustive
-from accordant.modelcheck.novelty.search import NoveltySearch
+from accordant.modelcheck.bugs.search import NoveltySearch
+from accordant.modelcheck.explore import exhaustive
 from accordant.pipeline import verify
 
 from tests.command.running import run
@@ -159,6 +159,6 @@ def test_a_bad_limit_is_refused(monkeypatch):
 
 
 def test_a_model_check_names_the_limit(monkeypatch, greedy):
-    monkeypatch.setattr("accordant.modelcheck.liveness.instances.Survey._verdict", greedy)
+    monkeypatch.setattr("accordant.modelcheck.liveness.survey.surveying.Survey._verdict", greedy)
     result = verified(RIGHT + "eventually shines: Room.plugged leads to Room.lit\n")
     assert (result.status, "out of memory" in result.text) == ("unknown", True)

@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 from accordant.inference import portfolio
 from accordant.inference.find import Found
-from accordant.pipeline.proof import extended_proof
+from accordant.pipeline.proof.lemmas import extended_proof
 from accordant.pipeline.proof.stages import inference
 from accordant.prove.lemmas.declaration import Declaration
 

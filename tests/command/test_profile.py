@@ -5,7 +5,7 @@ import json
 import pytest
 from accordant.describe.proofs.profile import profile_of
 from accordant.frontend import compile_file
-from accordant.prove.profile import claims_in
+from accordant.prove.profiling import claims_in
 from accordant.report.text.obligations import profile_lines
 from accordant.verdict import Obligation, ObligationResult, Profile, Profiled, Proved, Report
 

@@ -13,8 +13,8 @@ from accordant.errors import UsageError
 from accordant.modelcheck.scenarios import check as scenarios
 from accordant.pipeline.proof.stages import searches, written
 from accordant.proofcheck.solvers import Solver
-from accordant.prove.solvers import light
-from accordant.prove.solvers.light_solver import LightSolver
+from accordant.prove.light import attempt as light
+from accordant.prove.light.light_solver import LightSolver
 from accordant.prove.solvers.prover import Prover
 
 from tests.compiling import ROOT

@@ -9,9 +9,9 @@ from accordant.inference.derived.flow import Flow
 from accordant.model.term import Apply, AtMost, Number
 from accordant.pipeline.proof.stages import candidates
 from accordant.prove.lemmas.in_instance import InInstance
+from accordant.prove.light.attempt import Light
+from accordant.prove.light.light_solver import LightSolver
 from accordant.prove.solvers.engines import Engines, Outcome
-from accordant.prove.solvers.light import Light
-from accordant.prove.solvers.light_solver import LightSolver
 
 pytestmark = pytest.mark.ci
 

@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 from accordant.describe.runs.torture import torture as torture_of
 from accordant.pipeline import verify as proof
-from accordant.prove.observer import Observer
+from accordant.prove.obligations.observer import Observer
 from accordant.report.html.document import ABSENT
 from accordant.report.html.torture import torture_part
 from accordant.testing import torture

@@ -5,7 +5,7 @@ from types import SimpleNamespace
 from typing import Any
 
 import pytest
-from accordant.pipeline.files.saved_outlines import save_outlines
+from accordant.pipeline.saving.saved_outlines import save_outlines
 
 OUTLINE = "    proof:\n        never armed(n.tick)  # fails\n"
 

@@ -11,17 +11,17 @@ import psutil
 import pytest
 from accordant.deadline import OutOfTime, limited, spend
 from accordant.heuristics import ReplayError
-from accordant.modelcheck import background
-from accordant.modelcheck.background import BugSearch, Question
-from accordant.modelcheck.bug_search import EARLY_STEPS, Search
-from accordant.modelcheck.novelty.search import NoveltySearch
-from accordant.modelcheck.trace_transfer import by_name
+from accordant.modelcheck.bugs import background
+from accordant.modelcheck.bugs.background import BugSearch, Question
+from accordant.modelcheck.bugs.bug_search import EARLY_STEPS, ViolationSearch
+from accordant.modelcheck.bugs.search import NoveltySearch
+from accordant.modelcheck.executions.trace_transfer import by_name
 from accordant.options.stages import Stage
-from accordant.pipeline.proof import induction
-from accordant.pipeline.proof.claims import decide_claims
+from accordant.pipeline.proof.lemmas.claims import decide_claims
+from accordant.pipeline.proof.obligations import induction
+from accordant.pipeline.proof.obligations.scheduler import Engine, run
 from accordant.pipeline.proof.stages import searches
 from accordant.pipeline.proof.stages.of_spec import final_report, first_state
-from accordant.pipeline.proof.stages.scheduler import Engine, run
 from accordant.pipeline.proof.stages.state import with_answers
 from accordant.prove.options import VerifyOptions
 
@@ -207,7 +207,7 @@ def test_with_one_job_it_has_its_turns_in_the_pauses_of_long_work():
 
 def test_a_violation_from_a_worker_counts(monkeypatch):
     model = compile_text(WRONG).model
-    found = Search(model).find_violation("caused")
+    found = ViolationSearch(model).find_violation("caused")
 
     def searching(*arguments):
         arguments[-1]([by_name(found)])
@@ -221,7 +221,7 @@ def test_a_violation_from_a_worker_counts(monkeypatch):
 
 
 def test_a_violation_counts_in_a_model_to_which_a_lemma_has_added_a_history():
-    found = Search(compile_text(WRONG).model).find_violation("caused")
+    found = ViolationSearch(compile_text(WRONG).model).find_violation("caused")
     lemma = "invariant asked: forall n: Node: n.begun implies requested Begin at n\n"
     report = decide_claims(compile_text(WRONG + lemma).model, VerifyOptions(search=False))
     assert report.model.symbols != compile_text(WRONG).model.symbols

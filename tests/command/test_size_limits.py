@@ -4,8 +4,8 @@ import pytest
 from accordant.diagnostics import Source
 from accordant.errors import UsageError
 from accordant.frontend import compile_source
-from accordant.modelcheck.instances.scope import OLDER
-from accordant.pipeline.sizes import instance_sizes
+from accordant.modelcheck.sizes.scope import OLDER
+from accordant.pipeline.context.sizes import instance_sizes
 
 SPEC = """protocol Marks
 service Db:

@@ -11,13 +11,13 @@ from accordant.deadline import OutOfTime, budget, meter
 from accordant.document.proofs import Profile
 from accordant.frontend import compile_file
 from accordant.options.stages import Stage
+from accordant.pipeline.proof.obligations.scheduler import run
 from accordant.pipeline.proof.stages import candidates
 from accordant.pipeline.proof.stages.of_spec import ENGINES, first_state
-from accordant.pipeline.proof.stages.scheduler import run
 from accordant.pipeline.proof.stages.selection import select
-from accordant.prove.lemmas import on_demand
+from accordant.prove.lemmas import houdini_on_demand as on_demand
+from accordant.prove.light.attempt import Light
 from accordant.prove.options import VerifyOptions
-from accordant.prove.solvers.light import Light
 from accordant.report.text.obligations import profile_lines
 from accordant.stopwatch import cpu_seconds
 from msgspec import convert
@@ -189,7 +189,6 @@ def test_no_stage_overruns_its_budget(monkeypatch, name):
     A loop that does not count its work shows as CPU time beside little work. Time that grows only
     with the size of the spec, such as for compiling it with lemmas, is measured by one compilation.
     """
-    monkeypatch.setattr("accordant.pipeline.proof.induction.Induction.after_failure", 1.0)
     monkeypatch.setattr("accordant.inference.patience._PATIENCE", 1.0)
     begun = cpu_seconds()
     one = compile_file(WIDE / f"{name}.accord")

@@ -8,7 +8,7 @@ import pytest
 from accordant.describe.counterexamples.scenario import scenario_text
 from accordant.diagnostics import Source
 from accordant.frontend import Compiled, compile_file, compile_source
-from accordant.modelcheck import interactive as by_hand
+from accordant.modelcheck.explore import interactive as by_hand
 from accordant.modelcheck.scenarios.check import decide
 from accordant.verdict import Reachable
 

@@ -263,7 +263,7 @@ def test_the_verdicts_are_printed_even_if_a_solver_does_not_stop(proofs):
         "    signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGURG})\n"
         "    print('stuck', file=sys.stderr, flush=True)\n"
         "    time.sleep(600)\n"
-        "possible.decide = stuck\n"
+        "possible.decide_possible = stuck\n"
         "main()\n"
     )
     pipe, command = subprocess.PIPE, [COMMAND[0], "-c", script, "verify", spec(LAMPS)]

@@ -17,8 +17,8 @@ from accordant.deadline import OutOfTime, budget, limited, time_left
 from accordant.model.term import BOOL, Iff, Var, symbols_of
 from accordant.pipeline import verify as proof
 from accordant.pipeline.checks import independent_checks
-from accordant.pipeline.proof.time_limit import TimeLimit
-from accordant.prove.observer import NOBODY
+from accordant.pipeline.proof.obligations.time_limit import TimeLimit
+from accordant.prove.obligations.observer import NOBODY
 
 SPEC = """protocol Lamp
 request Press
@@ -91,20 +91,20 @@ def test_an_inner_limit_does_not_end_the_outer_work(monkeypatch):
 @pytest.mark.ci
 @pytest.mark.slow(
     only=[
-        "modelcheck.liveness.possible.decide-proved",
-        "pipeline.proof.induction.prove_facts-unknown",
-        "pipeline.proof.induction.work_of-unknown",
+        "modelcheck.liveness.possible.decide_possible-proved",
+        "pipeline.proof.obligations.induction.prove_facts-unknown",
+        "pipeline.proof.obligations.induction.work_of-unknown",
     ]
 )
 @pytest.mark.parametrize(
     ("phase", "safety"),
     [
-        ("pipeline.proof.induction.prove_facts", "unknown"),
-        ("pipeline.proof.induction.work_of", "unknown"),
-        ("pipeline.proof.induction.solve", "unknown"),
+        ("pipeline.proof.obligations.induction.prove_facts", "unknown"),
+        ("pipeline.proof.obligations.induction.work_of", "unknown"),
+        ("pipeline.proof.obligations.induction.solve", "unknown"),
         ("pipeline.proof.stages.written.remembered", "unknown"),
-        ("pipeline.proof.claims.vacuity_of_whole", "proved"),
-        ("modelcheck.liveness.possible.decide", "proved"),
+        ("pipeline.proof.lemmas.claims.vacuity_of_whole", "proved"),
+        ("modelcheck.liveness.possible.decide_possible", "proved"),
     ],
 )
 def test_an_interrupted_verification_is_unknown(spec, monkeypatch, capsys, tmp_path, phase, safety):
@@ -128,8 +128,8 @@ def test_an_interrupted_verification_is_unknown(spec, monkeypatch, capsys, tmp_p
         ("build", "frontend.lower"),
         ("infer", "frontend.lower"),
         ("infer", "inference.counterexample_sources.vocabulary"),
-        ("explore", "modelcheck.explicit.searched.begin"),
-        ("explore", "modelcheck.explicit.searched.NativeVisit"),
+        ("explore", "modelcheck.explore.searched.begin"),
+        ("explore", "modelcheck.explore.searched.NativeVisit"),
     ],
 )
 def test_other_phases_obey_the_limit(spec, monkeypatch, command, phase):

@@ -7,9 +7,9 @@ from pathlib import Path
 
 import accordant
 import pytest
-from accordant.modelcheck.instances import thresholds
 from accordant.modelcheck.linearizability import check as linearizability
 from accordant.modelcheck.linearizability.long_histories import LongHistories
+from accordant.modelcheck.sizes import thresholds
 
 from tests.command.running import ROOT, run
 

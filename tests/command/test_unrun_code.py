@@ -4,7 +4,7 @@ import shlex
 
 import pytest
 from accordant.native.build import compiler
-from accordant.pipeline.proof.unrun_code import UnrunCode
+from accordant.pipeline.proof.liveness.unrun_code import UnrunCode
 
 from tests.command.running import run
 from tests.command.test_exercised import claim_of

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 from accordant.deadline import OutOfTime
 from accordant.editor.verdicts import verdicts, whole
-from accordant.modelcheck.bug_search import Search
+from accordant.modelcheck.bugs.bug_search import ViolationSearch
 
 from tests.command.running import run
 
@@ -75,7 +75,7 @@ def test_a_vacuity_check_that_runs_out_of_time_is_no_pass(monkeypatch):
     def slow(*arguments):
         raise OutOfTime
 
-    monkeypatch.setattr(Search, "has_initial_state", slow)
+    monkeypatch.setattr(ViolationSearch, "has_initial_state", slow)
     code, report = verified(
         "protocol Idle\nrole Node never crashes\ninvariant trivial: true\n", "--no-cache"
     )

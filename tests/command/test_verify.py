@@ -10,7 +10,7 @@ from accordant.command.main import main
 from accordant.describe.proofs.verify import verification
 from accordant.diagnostics import Source, Span
 from accordant.frontend import compile_file
-from accordant.pipeline.calls import Call
+from accordant.pipeline.context.calls import Call
 from accordant.pipeline.proof import finishing
 from accordant.report import render
 from accordant.verdict import (
@@ -68,7 +68,7 @@ def test_a_refutation_shows_an_execution() -> None:
 
 @pytest.mark.ci
 def test_out_of_time_is_unknown_and_never_proved(monkeypatch: pytest.MonkeyPatch) -> None:
-    hang_in(monkeypatch, "pipeline.proof.induction.solve")
+    hang_in(monkeypatch, "pipeline.proof.obligations.induction.solve")
     result = run(
         "verify", ROOT / "specs/paxos.accord", "--timeout", "600", "--no-cache", "--no-infer"
     )

@@ -17,9 +17,9 @@ from types import SimpleNamespace
 from typing import Any
 
 import pytest
-from accordant.modelcheck import background
-from accordant.prove.request import Resources, Strategy
-from accordant.prove.solve import Answer, solve
+from accordant.modelcheck.bugs import background
+from accordant.prove.obligations.request import Resources, Strategy
+from accordant.prove.solving.scheduling import Answer, solve
 from accordant_common.workers import dask_cluster as machines
 from accordant_common.workers.dask_cluster import Machines
 from accordant_common.workers.pool import Job, Piece, WorkerPoolError

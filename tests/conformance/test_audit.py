@@ -9,7 +9,7 @@ from accordant.conformance.audit.constants import Constants
 from accordant.conformance.audit.tables import Tables
 from accordant.conformance.audit.verdicts import Judge, Start, worst
 from accordant.diagnostics import Source
-from accordant.finite.evaluate import evaluate
+from accordant.finite.reference.evaluator import evaluate
 from accordant.finite.steps.stepping import Change
 from accordant.finite.steps.successors import Machine
 from accordant.frontend import compile_source

@@ -4,9 +4,9 @@ import json
 from pathlib import Path
 
 import pytest
-from accordant.modelcheck.detours import violation_near
+from accordant.modelcheck.bugs.detours import violation_near
 from accordant.modelcheck.scenarios.check import decide
-from accordant.pipeline.proof import mutants
+from accordant.pipeline.coverage import mutants
 
 from tests.command.running import run
 from tests.compiling import compile_text

@@ -7,7 +7,7 @@ import accordant
 import jsonschema
 import pytest
 from accordant.document.schema import json_schema
-from accordant.pipeline import coverage as pipeline
+from accordant.pipeline.coverage import command as pipeline
 
 from tests.command.running import run
 

@@ -4,7 +4,7 @@ from functools import partial
 
 import accordant
 import pytest
-from accordant.pipeline.proof import mutants
+from accordant.pipeline.coverage import mutants
 
 from tests.compiling import ROOT
 

@@ -8,7 +8,7 @@ import pytest
 from accordant.diagnostics import Diagnostics
 from accordant.mutation.edits import units
 from accordant.mutation.marks import marks_of
-from accordant.pipeline.proof import mutants
+from accordant.pipeline.coverage import mutants
 from accordant.syntax import parse
 
 from tests.compiling import compile_spec

@@ -24,7 +24,7 @@ from itertools import islice
 from pathlib import Path
 
 from accordant.cache import Cache, default_directory
-from accordant.pipeline.proof.claims import VerifyOptions
+from accordant.pipeline.proof.lemmas.claims import VerifyOptions
 
 from tests.end_to_end.compiling import too_large
 from tests.end_to_end.specs import specs

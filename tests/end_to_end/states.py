@@ -5,9 +5,9 @@ from itertools import product
 from random import Random
 from typing import Any
 
-from accordant.finite.evaluate import carrier, evaluate
+from accordant.finite.domains.structure import Row, Structure, Value
+from accordant.finite.reference.evaluator import carrier, evaluate
 from accordant.finite.steps.successors import initial_structure, rigid_structure, sized_carriers
-from accordant.finite.structure import Row, Structure, Value
 from accordant.model.sorts import EnumSort, OpaqueSort, OrderedSort, RoleSort
 from accordant.model.system import Action, Model
 from accordant.model.term import BOOL, Sort, Symbol, Var

@@ -4,7 +4,7 @@ from itertools import count
 
 import pytest
 from accordant.diagnostics import Diagnostics, Source
-from accordant.modelcheck.liveness.eventually import decide
+from accordant.modelcheck.liveness.eventually import decide_eventually as decide
 from accordant.syntax import parse
 from accordant.typecheck import check
 from accordant_runtime.membership import make_cluster

@@ -4,8 +4,8 @@ from itertools import islice, product
 from random import Random
 
 import pytest
-from accordant.finite.evaluate import assignments, evaluate
-from accordant.finite.structure import Structure, Value
+from accordant.finite.domains.structure import Structure, Value
+from accordant.finite.reference.evaluator import assignments, evaluate
 from accordant.model.system import Action, Model
 from accordant.model.term import BOOL, FALSE, And, Apply, Var
 from accordant.prove.encoding.relational import relationalise

@@ -11,7 +11,7 @@ from random import Random
 import pytest
 from accordant.cache import Cache
 from accordant.deadline import Deadline
-from accordant.pipeline.proof.claims import VerifyOptions
+from accordant.pipeline.proof.lemmas.claims import VerifyOptions
 from accordant.prove.hypotheses.used_assumptions import work_of
 from accordant.prove.quorums.facts import prove_facts, usable
 from accordant.prove.solvers.prover import Prover, Theory

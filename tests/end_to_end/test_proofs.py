@@ -9,15 +9,15 @@ from random import Random
 
 import pytest
 from accordant.conformance import Monitor
-from accordant.finite.evaluate import evaluate
+from accordant.finite.reference.evaluator import evaluate
 from accordant.finite.steps.successors import machine
 from accordant.model.formulas.substitute import bound_variables
 from accordant.model.sorts import OpaqueSort, OrderedSort
 from accordant.model.system import Model, Property
 from accordant.model.term import BOOL
-from accordant.modelcheck.replay import is_initial
-from accordant.modelcheck.replay import replay as take_again
-from accordant.pipeline.proof.claims import VerifyOptions
+from accordant.modelcheck.executions.replaying import is_initial
+from accordant.modelcheck.executions.replaying import replay as take_again
+from accordant.pipeline.proof.lemmas.claims import VerifyOptions
 from accordant.pipeline.simulation.schedules import schedule_of
 from accordant.verdict import Reachable, Refuted, Report
 from accordant_runtime.simulation.replay import replay as run

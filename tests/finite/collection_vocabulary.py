@@ -3,7 +3,7 @@
 import random
 
 from accordant.finite.domains.collections import with_ranges
-from accordant.finite.structure import Structure
+from accordant.finite.domains.structure import Structure
 from accordant.model import term as t
 from accordant.model.layout import Leaf, Product, Variant, leaves
 from accordant.model.sorts import ListSort, MapSort

@@ -3,8 +3,8 @@
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 
+from accordant.finite.domains.structure import Structure, Value
 from accordant.finite.steps.successors import machine
-from accordant.finite.structure import Structure, Value
 from accordant.model.system import Action, Model
 from accordant.model.term import Var
 

@@ -4,7 +4,7 @@ import random
 from itertools import product
 
 from accordant.finite.domains.integers import OTHER, canonical
-from accordant.finite.structure import Structure
+from accordant.finite.domains.structure import Structure
 from accordant.model import term as t
 from accordant.model.sorts import IntegerSort
 from accordant.model.term import BOOL, INT, Apply, Equal, Number, Sort, Symbol, Term, Var

@@ -4,8 +4,8 @@ import random
 from collections.abc import Mapping
 from itertools import product
 
-from accordant.finite.evaluate import assignments, carrier, evaluate
-from accordant.finite.structure import Row, Structure, Value
+from accordant.finite.domains.structure import Row, Structure, Value
+from accordant.finite.reference.evaluator import assignments, carrier, evaluate
 from accordant.model.system import Action, Content, Crashed, Update
 from accordant.model.term import (
     BOOL,

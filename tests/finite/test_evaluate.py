@@ -3,12 +3,12 @@
 from random import Random
 
 import pytest
-from accordant.finite.evaluate import TooManyIntegers, carrier, evaluate
+from accordant.finite.domains.operations import sliced
+from accordant.finite.domains.structure import Structure
 from accordant.finite.fast import joins, plans
 from accordant.finite.fast.compiled import compile_formula
 from accordant.finite.fast.indexes import Indexes
-from accordant.finite.operations import sliced
-from accordant.finite.structure import Structure
+from accordant.finite.reference.evaluator import TooManyIntegers, carrier, evaluate
 from accordant.model.term import (
     BOOL,
     FALSE,

@@ -2,12 +2,12 @@
 
 import pytest
 from accordant.diagnostics import SpecError
-from accordant.finite.evaluate import evaluate
+from accordant.finite.reference.evaluator import evaluate
 from accordant.model.system import Model
-from accordant.modelcheck.explicit.breadth_first import EvaluatedVisit, NativeVisit
+from accordant.modelcheck.explore.breadth_first import EvaluatedVisit, NativeVisit
 from accordant.native.engine import Stop
 from accordant.prove.hypotheses.used_assumptions import work_of
-from accordant.prove.solve import solve
+from accordant.prove.solving.scheduling import solve
 from accordant.verdict import Proved
 
 from benchmarks.sample_instance import instance

@@ -2,8 +2,8 @@
 
 from random import Random
 
+from accordant.finite.domains.structure import Row, Value
 from accordant.finite.fast.indexes import FunctionIndex, RelationIndex
-from accordant.finite.structure import Row, Value
 
 
 def by_key(rows: frozenset[Row], columns: tuple[int, ...]) -> dict[Value, set[Row]]:

@@ -4,6 +4,7 @@ from random import Random
 
 import pytest
 from accordant.finite.domains.order import Order
+from accordant.finite.domains.structure import Row, Structure, Value
 from accordant.finite.fast.indexes import FunctionIndex, RelationIndex
 from accordant.finite.fast.rows import LiveFunction, LiveRelation, Table
 from accordant.finite.runs.mutable_state import LiveState
@@ -16,7 +17,6 @@ from accordant.finite.steps.successors import (
     sized_carriers,
     successors,
 )
-from accordant.finite.structure import Row, Structure, Value
 from accordant.model.system import Model
 from hypothesis import given, settings
 from hypothesis import strategies as st

@@ -2,11 +2,11 @@
 
 import pytest
 from accordant.deadline import Deadline
-from accordant.finite.evaluate import evaluate
+from accordant.finite.reference.evaluator import evaluate
 from accordant.model.system import Model
-from accordant.modelcheck.bug_search import Search
-from accordant.modelcheck.explicit.breadth_first import EvaluatedVisit, NativeVisit
-from accordant.modelcheck.instances.scope import uniform_scopes
+from accordant.modelcheck.bugs.bug_search import ViolationSearch
+from accordant.modelcheck.explore.breadth_first import EvaluatedVisit, NativeVisit
+from accordant.modelcheck.sizes.scope import uniform_scopes
 from accordant.modelcheck.small_instance.bounded_search import SymbolicSearch
 from accordant.modelcheck.small_instance.instance import Instance
 from accordant.native.engine import Stop
@@ -99,6 +99,6 @@ role R single:
 assume long: len(R.xs) > 100
 safety small: R.v < 100
 """)
-    first = findings(found, Search(found), seconds=2)[0]
+    first = findings(found, ViolationSearch(found), seconds=2)[0]
     assert first.kind == "vacuity_unknown"
     assert "lists of up to 4 elements" in first.message

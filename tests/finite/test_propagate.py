@@ -3,9 +3,9 @@
 from random import Random
 
 import pytest
-from accordant.finite.evaluate import assignments, evaluate
-from accordant.finite.fast.normal_form import Normalizer
+from accordant.finite.domains.normal_form import Normalizer
 from accordant.finite.fast.propagate import alike, propagated
+from accordant.finite.reference.evaluator import assignments, evaluate
 from accordant.model.term import (
     TRUE,
     And,

@@ -7,11 +7,11 @@ from itertools import product
 import pytest
 from accordant.finite.domains.collections import size_of, with_ranges
 from accordant.finite.domains.integers import OTHER, with_own_integers
-from accordant.finite.domains.naming import Naming
+from accordant.finite.domains.structure import Structure
 from accordant.finite.domains.substructures import without_elements
-from accordant.finite.evaluate import evaluate
 from accordant.finite.fast.compiled import compile_formula, known_sizes
-from accordant.finite.structure import Structure
+from accordant.finite.reference.evaluator import evaluate
+from accordant.finite.reference.naming import Naming
 from accordant.model import term as t
 from accordant.model.formulas import operations as o
 from accordant.model.term import INT, ZERO, Apply, Equal, Not, Number, Var

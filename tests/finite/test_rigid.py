@@ -8,8 +8,8 @@ from accordant.finite.domains.quorums import (
     quorum_sets,
 )
 from accordant.finite.domains.rigid import rigid_structure, sized_carriers
-from accordant.finite.evaluate import evaluate
-from accordant.finite.structure import Value
+from accordant.finite.domains.structure import Value
+from accordant.finite.reference.evaluator import evaluate
 from accordant.model.system import (
     Arithmetic,
     Boolean,

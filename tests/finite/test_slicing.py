@@ -5,11 +5,11 @@ from dataclasses import replace
 
 import pytest
 from accordant.describe.counterexamples.relevant import relevant
-from accordant.finite.evaluate import carrier, evaluate, table_rows
-from accordant.finite.slicing import slice_of
+from accordant.finite.reference.evaluator import carrier, evaluate, table_rows
+from accordant.finite.reference.slicing import slice_of
 from accordant.finite.steps.successors import apply
 from accordant.model.term import BOOL
-from accordant.pipeline.proof.claims import VerifyOptions
+from accordant.pipeline.proof.lemmas.claims import VerifyOptions
 from accordant.verdict import Refuted
 
 from tests.compiling import compile_spec, compile_text

@@ -8,7 +8,8 @@ from pathlib import Path
 from random import Random
 
 import pytest
-from accordant.finite.evaluate import BOOLEANS, carrier, evaluate
+from accordant.finite.domains.structure import Row, Structure, Value
+from accordant.finite.reference.evaluator import BOOLEANS, carrier, evaluate
 from accordant.finite.steps.successors import (
     apply,
     enabled,
@@ -17,7 +18,6 @@ from accordant.finite.steps.successors import (
     rigid_structure,
     sized_carriers,
 )
-from accordant.finite.structure import Row, Structure, Value
 from accordant.frontend import compile_file
 from accordant.model.sorts import EnumSort
 from accordant.model.system import Action, Model

@@ -6,10 +6,10 @@ from typing import Never
 
 import pytest
 from accordant.deadline import meter
-from accordant.finite.evaluate import carrier
+from accordant.finite.domains.structure import Row, Structure
 from accordant.finite.fast.indexes import Indexes
+from accordant.finite.reference.evaluator import carrier
 from accordant.finite.steps.stepping import Change, Guard, Updates
-from accordant.finite.structure import Row, Structure
 from accordant.model.system import Update
 from accordant.model.term import (
     TRUE,

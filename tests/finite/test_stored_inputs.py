@@ -6,13 +6,13 @@ import pytest
 from accordant.finite.fast.compiled import known_sizes
 from accordant.finite.fast.indexes import Indexes
 from accordant.finite.steps import stepping
-from accordant.finite.steps.stored_collections import stored_collections
-from accordant.finite.steps.stored_inputs import StoredInputs
+from accordant.finite.steps.collection_inputs import stored_collections
+from accordant.finite.steps.determined_inputs import StoredInputs
 from accordant.finite.steps.successors import machine
-from accordant.modelcheck.bug_search import Search
+from accordant.inference.sampling.random_walks import Walker
+from accordant.modelcheck.bugs.bug_search import ViolationSearch
 from accordant.modelcheck.instances.initial_states import starts
-from accordant.modelcheck.instances.scope import carriers
-from accordant.modelcheck.random_walks import Walker
+from accordant.modelcheck.sizes.scope import carriers
 
 from tests.compiling import compile_spec, model_of
 
@@ -74,7 +74,7 @@ WRITES = {
 @pytest.mark.slow
 def test_the_same_states_follow_as_when_all_inputs_are_tried(monkeypatch):
     model = model_of(NARROW)
-    compare_with_trying(model, Search(model).scopes[-1], monkeypatch, walks=12)
+    compare_with_trying(model, ViolationSearch(model).scopes[-1], monkeypatch, walks=12)
 
 
 @pytest.mark.slow
@@ -83,7 +83,7 @@ def test_the_same_holds_for_maps_as_arguments_and_answers(key, value, monkeypatc
     model = model_of(MAPS.format(key=key, value=value, write=WRITES[key, value]))
     read = {action.name for action in model.actions if any(stored_collections(action))}
     assert read >= {"Api.get_after_scan", "Db.load_of_api_runs"}
-    scope = Search(model).scopes[0].resized("Count", 2)
+    scope = ViolationSearch(model).scopes[0].resized("Count", 2)
     compare_with_trying(model, scope, monkeypatch, walks=30)
 
 
@@ -118,4 +118,4 @@ def test_walks_take_the_answers_of_wide_calls(name):
         answer for answer in answers if "every_row" not in answer and "put" not in answer
     )
     assert len(wanted) >= 2
-    assert Search(model).novelty.actions(wanted, 3.0) == wanted
+    assert ViolationSearch(model).novelty.actions(wanted, 3.0) == wanted

@@ -3,7 +3,8 @@
 from random import Random
 
 import pytest
-from accordant.finite.evaluate import evaluate
+from accordant.finite.domains.structure import Structure
+from accordant.finite.reference.evaluator import evaluate
 from accordant.finite.steps.successors import (
     apply,
     enabled,
@@ -14,7 +15,6 @@ from accordant.finite.steps.successors import (
     sized_carriers,
     successors,
 )
-from accordant.finite.structure import Structure
 from accordant.model.system import Model
 from accordant.model.term import Sort
 

@@ -1,9 +1,9 @@
 """An `assume` can look like what the compiler assumes of a call, and yet leave an input open."""
 
 import pytest
-from accordant.finite.steps.stored_collections import stored_collections
+from accordant.finite.steps.collection_inputs import stored_collections
 from accordant.finite.steps.successors import machine
-from accordant.modelcheck.replay import broken_properties
+from accordant.modelcheck.executions.replaying import broken_properties
 
 from benchmarks.sample_instance import instance
 from tests.compiling import model_of

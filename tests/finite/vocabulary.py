@@ -3,8 +3,8 @@
 import random
 from itertools import product
 
-from accordant.finite.evaluate import BOOLEANS
-from accordant.finite.structure import Row, Structure, Value
+from accordant.finite.domains.structure import Row, Structure, Value
+from accordant.finite.reference.evaluator import BOOLEANS
 from accordant.model.term import (
     BOOL,
     FALSE,

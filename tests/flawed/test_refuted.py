@@ -7,8 +7,8 @@ from accordant.cache import Cache
 from accordant.conformance import Monitor
 from accordant.model.sorts import SetSort
 from accordant.model.system import Model
-from accordant.modelcheck.bug_search import Search, SearchOptions
-from accordant.pipeline.proof.claims import VerifyOptions
+from accordant.modelcheck.bugs.bug_search import SearchOptions, ViolationSearch
+from accordant.pipeline.proof.lemmas.claims import VerifyOptions
 from accordant.pipeline.simulation.schedules import schedule_of
 from accordant.verdict import PropertyResult, Reachable
 from accordant_runtime.schedule import dumps, loads
@@ -74,7 +74,7 @@ def test_it_is_refuted_with_all_that_is_said_of_it(case: Case, proofs: Path) -> 
 def test_it_is_refuted_by_an_execution_of_the_code(case: Case, proofs: Path) -> None:
     model = compiled(case.path).model
     if case.long:
-        search = Search(model, SearchOptions(seconds=600))
+        search = ViolationSearch(model, SearchOptions(seconds=600))
         refuted_on_the_code(case, search.find_violation(case.breaks))
     elif case.unsafe and not model.linearizabilities:
         refuted_on_the_code(case, result_on(model, case.breaks, proofs).execution)

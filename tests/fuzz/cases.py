@@ -15,8 +15,8 @@ from random import Random
 from typing import Literal
 
 from accordant.diagnostics import Source, SpecError
-from accordant.finite.evaluate import evaluate
-from accordant.finite.structure import Structure, Value
+from accordant.finite.domains.structure import Structure, Value
+from accordant.finite.reference.evaluator import evaluate
 from accordant.frontend import Compiled, compile_source
 from accordant.model.term import Quantified, Sort, Term, Var, forall
 from accordant.upgrade import Composed, Mode, compose

@@ -23,9 +23,9 @@ from accordant.finite.steps import successors
 from accordant.frontend import Compiled, compile_file, demanding
 from accordant.interpreter import Machine, search
 from accordant.model.system import Model
-from accordant.modelcheck.linearizability.slots import with_slots
+from accordant.modelcheck.executions.replaying import broken_assertions
+from accordant.modelcheck.instances.slots import with_slots
 from accordant.modelcheck.liveness import eventually, possible
-from accordant.modelcheck.replay import broken_assertions
 from accordant.modelcheck.scenarios.check import decide
 from accordant.options.settings import MODES, UpgradeSettings
 from accordant.pipeline.checks.interpreted import replay, spec_of
@@ -108,7 +108,9 @@ class Imports(Companion):
         if spec_hash(spec.protocol) != spec_hash(compiled(self.text).protocol):
             outcome.findings.append("imports change the hash")
         model = demanding(spec, ["ends"]).model
-        found = eventually.decide(model, *model.eventualities, 600.0, None, STATES, self.sizes)
+        found = eventually.decide_eventually(
+            model, *model.eventualities, 600.0, None, STATES, self.sizes
+        )
         if found.status != status:
             outcome.findings.append(f"with imports the verdict is {found.status}")
         return found.status
@@ -155,7 +157,7 @@ class Possibility(Companion):
     def compare(self, spec: Compiled, status: str, outcome: Outcome) -> str:
         if status != "holds":
             return "not run"
-        found = possible.decide(
+        found = possible.decide_possible(
             spec.model, *spec.model.possibilities, 600.0, None, STATES, self.sizes
         )
         if found.status == "refuted":

@@ -24,9 +24,9 @@ from accordant.diagnostics import SpecError
 from accordant.frontend import Compiled
 from accordant.model.answers import may_decline
 from accordant.model.liveness_rule import reduced
-from accordant.modelcheck.liveness import labelled
-from accordant.modelcheck.liveness.eventually import decide
-from accordant.modelcheck.liveness.state_graph import CompiledGraph
+from accordant.modelcheck.liveness.eventually import decide_eventually as decide
+from accordant.modelcheck.liveness.graphs import labelled
+from accordant.modelcheck.liveness.graphs.state_graph import CompiledGraph
 from accordant.native.build import NoCompiler
 from accordant.pipeline.files.modules import module_of
 from accordant.testing.campaign import Plan, simulate_seed, stable_runs

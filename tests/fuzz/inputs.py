@@ -22,9 +22,9 @@ from unittest.mock import patch
 
 import accordant
 from accordant.emit import emit
-from accordant.modelcheck.confirm import confirmed
-from accordant.modelcheck.instances.scope import REQUESTS
-from accordant.modelcheck.liveness.eventually import decide
+from accordant.modelcheck.executions.confirming import confirmed
+from accordant.modelcheck.liveness.eventually import decide_eventually as decide
+from accordant.modelcheck.sizes.scope import REQUESTS
 from accordant.native import build, graph
 from accordant.verdict import Possible
 from accordant_runtime.schedule import Schedule, Stabilization

@@ -27,7 +27,7 @@ from accordant.frontend import Compiled
 from accordant.model.liveness_rule import reduced, step_name
 from accordant.model.system import Model, ProofStep
 from accordant.model.term import free_variables
-from accordant.modelcheck.liveness.eventually import decide
+from accordant.modelcheck.liveness.eventually import decide_eventually as decide
 from accordant.prove.hypotheses.used_assumptions import work_of
 from accordant.prove.solvers import engines
 from accordant.prove.solvers.prover import Prover

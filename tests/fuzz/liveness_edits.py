@@ -13,7 +13,7 @@ from random import Random
 
 from accordant.diagnostics import SpecError
 from accordant.model.liveness_rule import reduced
-from accordant.modelcheck.liveness.eventually import decide
+from accordant.modelcheck.liveness.eventually import decide_eventually as decide
 from msgspec.structs import replace
 
 from tests.features.liveness_proofs.test_assumptions import TRUE

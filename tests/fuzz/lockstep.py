@@ -8,9 +8,9 @@ from itertools import count, islice
 from typing import Any
 
 from accordant.describe.counterexamples.states import map_keys, value_at
-from accordant.finite.evaluate import evaluate
+from accordant.finite.domains.structure import Row, Structure
+from accordant.finite.reference.evaluator import evaluate
 from accordant.finite.steps.successors import enabled
-from accordant.finite.structure import Row, Structure
 from accordant.interpreter import Machine
 from accordant.interpreter.machine import Impossible
 from accordant.interpreter.machine import SpecStep as Event
@@ -22,7 +22,7 @@ from accordant.model import layout, system
 from accordant.model.sorts import EnumSort, ListSort, MapSort, SetSort
 from accordant.model.system import Model
 from accordant.model.term import BOOL, INT, Sort
-from accordant.modelcheck.replay import broken_assertions, chosen
+from accordant.modelcheck.executions.replaying import broken_assertions, chosen
 from accordant.pipeline.checks.interpreted_traces import Reader
 from accordant.verdict import Step, Trace
 

@@ -13,13 +13,13 @@ from accordant.cache import Cache
 from accordant.certify.drafts import of_induction
 from accordant.certify.evidence import Finder
 from accordant.certify.writing import certify
-from accordant.finite.evaluate import evaluate
+from accordant.finite.reference.evaluator import evaluate
 from accordant.frontend import Compiled
 from accordant.interpreter import Machine, search
 from accordant.interpreter.upgrades import Upgrade
 from accordant.interpreter.values import Undecided
 from accordant.model.system import Model, Requested
-from accordant.modelcheck.replay import broken_assertions
+from accordant.modelcheck.executions.replaying import broken_assertions
 from accordant.pipeline.checks.interpreted import replay_upgrade, spec_of
 from accordant.proofcheck import certificate
 from accordant.proofcheck.certificate import Evidence
@@ -27,8 +27,8 @@ from accordant.proofcheck.check import Options, Status, Task, Verdict, check
 from accordant.proofcheck.obligations import Obligation, Subject
 from accordant.proofcheck.solvers import installed
 from accordant.proofcheck.subjects import of_upgrade
-from accordant.prove.request import Resources, Strategy
-from accordant.prove.solve import solve
+from accordant.prove.obligations.request import Resources, Strategy
+from accordant.prove.solving.scheduling import solve
 from accordant.upgrade import Composed
 from accordant.upgrade.losses import exact
 from accordant.verdict import Proved, Reachable

@@ -17,16 +17,16 @@ from accordant.frontend import Compiled, abstracted
 from accordant.lower.payloads import _PAYLOADS, _Inference
 from accordant.model.system import Model
 from accordant.options.stages import Stage
-from accordant.pipeline.proof.claims import VerifyOptions, _Verification
-from accordant.pipeline.proof.induction import Induction
+from accordant.pipeline.proof.lemmas.claims import VerifyOptions, _Verification
+from accordant.pipeline.proof.obligations.induction import Induction
 from accordant.pipeline.proof.stages.of_upgrade import Attempt, _Proof
-from accordant.prove.goals import Task
+from accordant.prove.goals.goal import Task
 from accordant.prove.lemmas import houdini
 from accordant.prove.lemmas.houdini import Houdini
-from accordant.prove.obligations import Obligations
-from accordant.prove.solve import Answer
+from accordant.prove.obligations.generation import Obligations
 from accordant.prove.solvers.engines import Engines, Outcome
 from accordant.prove.solvers.prover import Effort, Finding, Prover
+from accordant.prove.solving.scheduling import Answer
 from accordant.upgrade import Composed
 from accordant.verdict import Obligation, ObligationResult, Report
 
@@ -81,7 +81,7 @@ def hasty(seed: int, refuted: Collection[Key] = ()) -> Iterator[None]:
         patch.object(Engines, "run", in_turn),
         patch.object(Houdini, "_failures", failures),
         patch.object(houdini, "solve", solve_apart),
-        patch("accordant.prove.solve._BRIEF_WORK", math.inf),
+        patch("accordant.prove.solving.scheduling._BRIEF_WORK", math.inf),
     ):
         yield
 

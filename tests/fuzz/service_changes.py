@@ -22,7 +22,7 @@ from pathlib import Path
 from random import Random
 from tempfile import TemporaryDirectory
 
-from accordant.modelcheck.replay import broken_assertions
+from accordant.modelcheck.executions.replaying import broken_assertions
 from accordant.upgrade import compose
 from accordant.upgrade.gates import symbol_of
 from accordant_runtime.membership import make_cluster

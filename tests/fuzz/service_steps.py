@@ -14,9 +14,9 @@ from typing import Any
 
 from accordant.deadline import Deadline
 from accordant.finite.domains.collections import computed_sorts
-from accordant.finite.evaluate import carrier
+from accordant.finite.domains.structure import Structure
+from accordant.finite.reference.evaluator import carrier
 from accordant.finite.steps.successors import machine as evaluator
-from accordant.finite.structure import Structure
 from accordant.interpreter import Machine
 from accordant.interpreter.domains import holders
 from accordant.interpreter.machine import SpecStep as Event
@@ -31,8 +31,8 @@ from accordant.model.sorts import SetSort
 from accordant.model.system import Action, Model
 from accordant.model.term import Sort
 from accordant.modelcheck.instances.initial_states import starts
-from accordant.modelcheck.instances.scenario_carriers import small_sets
-from accordant.modelcheck.instances.scope import Sizes, carriers, with_parameters
+from accordant.modelcheck.sizes.scenario_carriers import small_sets
+from accordant.modelcheck.sizes.scope import Sizes, carriers, with_parameters
 from accordant.pipeline.checks.interpreted import _outcomes
 from accordant.pipeline.checks.interpreted_traces import Reader
 from accordant.verdict import Step, Trace

@@ -41,7 +41,7 @@ from accordant.interpreter import Machine, search
 from accordant.interpreter.state import State
 from accordant.interpreter.statements import Failed
 from accordant.interpreter.values import Undecided
-from accordant.modelcheck.bug_search import Search
+from accordant.modelcheck.bugs.bug_search import ViolationSearch
 from accordant.pipeline.checks.interpreted import _outcomes, replay, spec_of
 from accordant.pipeline.files.modules import module_of
 from accordant.testing.campaign import Plan, simulate_seed
@@ -137,7 +137,7 @@ class Comparison:
             raise Disagreement(f"false counterexample to {execution.name}: {answer.reason}")
 
     def search(self) -> None:
-        for found in Search(self.model).novelty.violations(None, 0.05):
+        for found in ViolationSearch(self.model).novelty.violations(None, 0.05):
             self._replay(found)
 
     def prover(self) -> None:

@@ -5,7 +5,8 @@ from collections import Counter
 import pytest
 from accordant.interpreter import operations
 from accordant.model.liveness.calls import Calls
-from accordant.modelcheck.liveness import eventually, fairness
+from accordant.modelcheck.liveness import eventually
+from accordant.modelcheck.liveness.fairness import labels as fairness
 from accordant.modelcheck.scenarios import check as search
 
 from tests.compiling import compile_text

@@ -4,8 +4,8 @@ from dataclasses import replace
 from unittest.mock import patch
 
 import pytest
-from accordant.prove.replay import Replayed
-from accordant.prove.theory import Finding
+from accordant.prove.obligations.theory import Finding
+from accordant.prove.solving.replay import Replayed
 
 from tests.fuzz.cases import compiled
 from tests.fuzz.opinions import Comparison, Outcome, examine
@@ -66,8 +66,11 @@ def test_a_wrong_prover_is_noticed():
     unsat = Finding("unsat", frozenset(), "", 0.0)
     with (
         patch("accordant.prove.solvers.prover.Prover.prove", return_value=unsat),
-        patch("accordant.prove.solvers.light.Light.prove", return_value=None),
-        patch("accordant.prove.counterexample.CounterexampleFinder.failing", return_value=()),
+        patch("accordant.prove.light.attempt.Light.prove", return_value=None),
+        patch(
+            "accordant.prove.obligations.counterexample.CounterexampleFinder.failing",
+            return_value=(),
+        ),
     ):
         found = findings(lambda comparison: comparison.spec(spec))
     assert "false proof: the evaluator violates" in found
@@ -77,8 +80,11 @@ def test_a_wrong_prover_is_noticed():
 def test_a_wrong_light_encoding_is_noticed():
     spec = compiled(COUNTING.format("p"))
     with (
-        patch("accordant.prove.solvers.light.Light.prove", return_value=frozenset()),
-        patch("accordant.prove.counterexample.CounterexampleFinder.failing", return_value=()),
+        patch("accordant.prove.light.attempt.Light.prove", return_value=frozenset()),
+        patch(
+            "accordant.prove.obligations.counterexample.CounterexampleFinder.failing",
+            return_value=(),
+        ),
     ):
         found = findings(lambda comparison: comparison.spec(spec))
     assert "false proof: the evaluator violates" in found
@@ -86,7 +92,7 @@ def test_a_wrong_light_encoding_is_noticed():
 
 def test_a_wrong_replay_is_noticed():
     spec = compiled(COUNTING.format("p"))
-    with patch("accordant.prove.replay.Replays.replay", return_value=Replayed(frozenset())):
+    with patch("accordant.prove.solving.replay.Replays.replay", return_value=Replayed(frozenset())):
         assert "false proof: with a hint" in findings(lambda comparison: comparison.spec(spec))
 
 
@@ -110,5 +116,5 @@ def test_a_wrong_abstraction_is_noticed():
 def test_a_stale_cache_is_noticed():
     specs = compiled(TAGS.format("")), compiled(TAGS.format(", Blue"))
     assert not findings(lambda comparison: comparison.edit(*specs))
-    with patch("accordant.prove.cache_keys.Seals._seal", return_value=""):
+    with patch("accordant.prove.obligations.cache_keys.Seals._seal", return_value=""):
         assert "stale cache" in findings(lambda comparison: comparison.edit(*specs))

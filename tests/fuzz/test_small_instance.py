@@ -5,10 +5,10 @@ from random import Random
 
 import pytest
 from accordant.deadline import Deadline
-from accordant.finite.evaluate import evaluate
-from accordant.modelcheck.confirm import confirm_step
+from accordant.finite.reference.evaluator import evaluate
+from accordant.modelcheck.executions.confirming import confirm_step
+from accordant.modelcheck.executions.replaying import take
 from accordant.modelcheck.instances.enumeration import small_instance
-from accordant.modelcheck.replay import take
 from accordant.modelcheck.small_instance.instance import Instance
 from accordant.modelcheck.small_instance.states import Updated
 from accordant.modelcheck.small_instance.unrolling import Move

@@ -7,15 +7,15 @@ from random import Random
 
 from accordant.deadline import Deadline
 from accordant.finite.domains.collections import size_of
-from accordant.finite.evaluate import evaluate
+from accordant.finite.domains.structure import Structure
+from accordant.finite.reference.evaluator import evaluate
 from accordant.finite.steps.successors import machine
-from accordant.finite.structure import Structure
 from accordant.model.sorts import SetSort
 from accordant.model.system import Action, Crashed, Model
+from accordant.modelcheck.executions.replaying import broken_assertions, is_broken
 from accordant.modelcheck.instances.initial_states import starts
-from accordant.modelcheck.instances.scenario_carriers import small_sets
-from accordant.modelcheck.instances.scope import Sizes, carriers, with_parameters
-from accordant.modelcheck.replay import broken_assertions, is_broken
+from accordant.modelcheck.sizes.scenario_carriers import small_sets
+from accordant.modelcheck.sizes.scope import Sizes, carriers, with_parameters
 from accordant.verdict import Step, Trace
 
 Key = tuple[str, str | None]

@@ -6,9 +6,9 @@ from pathlib import Path
 from random import Random
 
 from accordant.cache.hints import Hints, proof_file
-from accordant.prove.obligations import Obligations
-from accordant.prove.replay import LIGHT, key_for
+from accordant.prove.obligations.generation import Obligations
 from accordant.prove.solvers.attempts import MEDIUM, TABLES
+from accordant.prove.solving.replay import LIGHT, key_for
 
 _ROWS = sorted({row.name for rows in TABLES.values() for row in rows if row.budget <= MEDIUM})
 _ATTEMPTS = (*_ROWS, *(f"without maps, {row}" for row in _ROWS[::4]), *[*LIGHT] * 10)

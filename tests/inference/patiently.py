@@ -1,7 +1,7 @@
 """Inference without a time limit that a busy machine could reach."""
 
 from accordant.inference.find import Options, find
-from accordant.pipeline.proof.claims import VerifyOptions
+from accordant.pipeline.proof.lemmas.claims import VerifyOptions
 
 CHECK = VerifyOptions(timeout=3600.0, search=False, instances=False)
 """For verifying the result again."""

@@ -6,12 +6,12 @@ from pathlib import Path
 
 from accordant.diagnostics import Source
 from accordant.frontend import compile_source
-from accordant.inference.atoms.atom import Atom
-from accordant.inference.lemma import Lemma, Part
+from accordant.inference.language.atom import Atom
+from accordant.inference.language.lemma import Lemma, Part
 from accordant.inference.sampling import sizes
 from accordant.model.system import Model
 from accordant.model.term import Sort
-from accordant.modelcheck.instances.scope import Scope
+from accordant.modelcheck.sizes.scope import Scope
 
 REGISTRATION = """\
 protocol Registration

@@ -11,8 +11,8 @@ from accordant.inference.sampling.evidence import Evidence, is_finite
 from accordant.inference.sampling.table import library
 from accordant.inference.source import Options, Problem
 from accordant.model.term import Equal, Or, Var
-from accordant.pipeline.proof.claims import decide_claims
-from accordant.pipeline.proof.declarations import extended
+from accordant.pipeline.proof.lemmas.claims import decide_claims
+from accordant.pipeline.proof.lemmas.declarations import extended
 
 from benchmarks.infer import bare
 from tests.compiling import ROOT, compile_spec, compile_text

@@ -9,7 +9,7 @@ from accordant.inference.numeric.templates import Templates
 from accordant.inference.sampling import sizes
 from accordant.inference.sampling.walks import Walks
 from accordant.model.sorts import SetSort
-from accordant.pipeline.proof.declarations import extended
+from accordant.pipeline.proof.lemmas.declarations import extended
 
 from benchmarks.infer import bare
 from tests.compiling import ROOT

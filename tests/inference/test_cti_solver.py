@@ -2,9 +2,9 @@
 
 import pytest
 from accordant.deadline import Deadline
-from accordant.finite.evaluate import evaluate
+from accordant.finite.reference.evaluator import evaluate
 from accordant.finite.steps.successors import machine
-from accordant.inference.atoms.vocabulary import vocabulary
+from accordant.inference.atoms.all_atoms import vocabulary
 from accordant.inference.sampling.sizes import with_free_quorums
 from accordant.inference.search.cti_solver import StepSolver
 from accordant.modelcheck.small_instance.instance import Instance

@@ -5,7 +5,7 @@ from random import Random
 
 import pytest
 from accordant.deadline import Deadline, limited
-from accordant.finite.structure import Structure
+from accordant.finite.domains.structure import Structure
 from accordant.inference.find import find
 from accordant.inference.numeric.candidate import GUARDED, PLAIN
 from accordant.inference.numeric.frames import Samples

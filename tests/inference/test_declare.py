@@ -3,17 +3,17 @@
 from math import inf
 
 import pytest
-from accordant.inference.atoms.vocabulary import vocabulary
+from accordant.inference.atoms.all_atoms import vocabulary
 from accordant.inference.printing.declare import declarations, folded
 from accordant.inference.printing.grouping import meanings
 from accordant.model.formulas.forms import members
 from accordant.model.term import conjunction, negation
-from accordant.pipeline.proof.declarations import extended
+from accordant.pipeline.proof.lemmas.declarations import extended
+from accordant.prove.encoding.rules import Signature
 from accordant.prove.lemmas.declaration import Declaration
-from accordant.prove.obligations import normal_form
+from accordant.prove.obligations.generation import normal_form
 from accordant.prove.solvers.blocking import BlockingInstantiation
 from accordant.prove.solvers.instantiation import Instantiation
-from accordant.prove.solvers.rules import Signature
 
 from tests.compiling import compile_spec
 from tests.inference.specimens import random_lemmas

@@ -1,9 +1,9 @@
 """The sampled states on which a search tests its lemmas."""
 
 import pytest
-from accordant.inference.atoms.atom import Atom
-from accordant.inference.atoms.vocabulary import vocabulary
-from accordant.inference.lemma import Lemma, Part
+from accordant.inference.atoms.all_atoms import vocabulary
+from accordant.inference.language.atom import Atom
+from accordant.inference.language.lemma import Lemma, Part
 from accordant.inference.sampling.evidence import Evidence
 from accordant.model.term import Apply, Var
 from msgspec.structs import replace

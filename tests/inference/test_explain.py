@@ -4,12 +4,12 @@ from array import array
 from dataclasses import replace
 
 import pytest
-from accordant.inference.atoms.facts import Facts
-from accordant.inference.atoms.vocabulary import vocabulary
-from accordant.inference.lemma import Lemma
+from accordant.inference.atoms.all_atoms import vocabulary
+from accordant.inference.language.facts import Facts
+from accordant.inference.language.lemma import Lemma
 from accordant.inference.sampling.evidence import Evidence
 from accordant.inference.search.explain import NEVER, Finder, _CompiledFinder, _PlainFinder, finder
-from accordant.modelcheck.instances.scope import carriers
+from accordant.modelcheck.sizes.scope import carriers
 
 from tests.inference.specimens import registration, smallest
 

@@ -4,8 +4,8 @@ import pytest
 from accordant.deadline import OutOfTime
 from accordant.inference.find import Found, Options, find
 from accordant.inference.quorum_facts import missing_facts
-from accordant.inference.search.loop import Search, Stuck
-from accordant.pipeline.proof.claims import VerifyOptions
+from accordant.inference.search.loop import LemmaSearch, Stuck
+from accordant.pipeline.proof.lemmas.claims import VerifyOptions
 from msgspec.structs import replace
 
 from tests.compiling import compile_spec
@@ -37,15 +37,15 @@ def test_what_is_missing_is_found(native: bool) -> None:
 def test_an_attempt_that_leads_nowhere_is_followed_by_another(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    run, times = Search.run, [0]
+    run, times = LemmaSearch.run, [0]
 
-    def stuck_at_first(self: Search) -> Stuck | None:
+    def stuck_at_first(self: LemmaSearch) -> Stuck | None:
         times[0] += 1
         if times[0] == 1:
             return Stuck("one_owner", None)
         return run(self)
 
-    monkeypatch.setattr(Search, "run", stuck_at_first)
+    monkeypatch.setattr(LemmaSearch, "run", stuck_at_first)
     assert found(REGISTRATION).complete
 
 

@@ -6,7 +6,7 @@ import pytest
 from accordant.cache import Cache
 from accordant.diagnostics import Source
 from accordant.frontend import compile_source
-from accordant.pipeline.proof.declarations import extended
+from accordant.pipeline.proof.lemmas.declarations import extended
 from accordant.prove.lemmas.declaration import Declaration, text_of
 from accordant.prove.solvers.engines import Engines
 from accordant.verdict import Proved

@@ -2,7 +2,7 @@
 
 import pytest
 from accordant.deadline import Deadline
-from accordant.finite.evaluate import evaluate
+from accordant.finite.reference.evaluator import evaluate
 from accordant.finite.steps.successors import machine
 from accordant.inference.search.induction import Proofs
 

@@ -7,10 +7,10 @@ from random import Random
 import pytest
 from accordant.deadline import Deadline
 from accordant.diagnostics import Source
+from accordant.finite.domains.structure import Structure
 from accordant.finite.steps.successors import machine
-from accordant.finite.structure import Structure
 from accordant.frontend import compile_source
-from accordant.inference.atoms.vocabulary import vocabulary
+from accordant.inference.atoms.all_atoms import vocabulary
 from accordant.inference.find import Options, find
 from accordant.inference.numeric.abstraction import Abstraction
 from accordant.inference.numeric.candidate import GUARDED, PLAIN, Candidate
@@ -24,7 +24,7 @@ from accordant.inference.printing.grouping import meanings
 from accordant.inference.sampling.walks import Walks
 from accordant.model.term import INT, Apply, Arithmetic, Sort, Sum, Symbol, Var, conjunction
 from accordant.model.validate import validate
-from accordant.pipeline.proof.declarations import extended
+from accordant.pipeline.proof.lemmas.declarations import extended
 
 from tests.compiling import ROOT
 from tests.deciding import decide_claims

@@ -2,8 +2,8 @@
 
 from accordant.diagnostics import Source
 from accordant.frontend import compile_source
-from accordant.inference.atoms.vocabulary import vocabulary
-from accordant.inference.keys import keys
+from accordant.inference.atoms.all_atoms import vocabulary
+from accordant.inference.language.key_types import keys
 from accordant.model.formulas.substitute import bound_variables
 
 from tests.compiling import compile_spec

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 from accordant.cache import Cache
-from accordant.inference.atoms.vocabulary import vocabulary
+from accordant.inference.atoms.all_atoms import vocabulary
 from accordant.inference.find import Options, find
 from accordant.inference.lemma_cache import recall, remember
 

@@ -5,7 +5,7 @@ from functools import cache
 import pytest
 from accordant.deadline import Deadline
 from accordant.diagnostics import Source
-from accordant.finite.evaluate import evaluate
+from accordant.finite.reference.evaluator import evaluate
 from accordant.finite.steps.successors import machine
 from accordant.frontend import compile_source
 from accordant.inference.advisor import needs
@@ -18,8 +18,8 @@ from accordant.inference.sampling import sizes
 from accordant.inference.sampling.table import library
 from accordant.inference.search.cti_solver import StepSolver
 from accordant.inference.search.sparse import SparseTransition, wide_messages
-from accordant.pipeline.proof.claims import VerifyOptions
-from accordant.pipeline.proof.declarations import extended
+from accordant.pipeline.proof.lemmas.claims import VerifyOptions
+from accordant.pipeline.proof.lemmas.declarations import extended
 from accordant.verdict import Obligation
 
 from benchmarks.infer import bare

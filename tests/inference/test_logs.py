@@ -6,14 +6,14 @@ from functools import cache
 import pytest
 from accordant.deadline import Deadline
 from accordant.diagnostics import Source
-from accordant.finite.evaluate import evaluate
+from accordant.finite.reference.evaluator import evaluate
 from accordant.finite.steps.successors import machine
 from accordant.frontend import compile_source
 from accordant.inference.advisor import needs
-from accordant.inference.denial.ic3 import compares_logs
 from accordant.inference.denial.language import Language
 from accordant.inference.denial.records import Records
 from accordant.inference.denial.states import State
+from accordant.inference.denial_search import compares_logs
 from accordant.inference.printing.formulas import FormulaPrinter
 from accordant.inference.sampling import sizes
 from accordant.inference.sampling.evidence import Evidence

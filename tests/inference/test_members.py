@@ -1,9 +1,9 @@
 """What all members of a quorum have in common, said of one node."""
 
 import pytest
+from accordant.inference.atoms.all_atoms import vocabulary
 from accordant.inference.atoms.members import Members
-from accordant.inference.atoms.vocabulary import vocabulary
-from accordant.inference.lemma import Lemma, Part
+from accordant.inference.language.lemma import Lemma, Part
 from accordant.model.formulas.substitute import bound_variables
 from accordant.model.term import Quantified
 

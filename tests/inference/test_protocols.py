@@ -1,7 +1,7 @@
 """Model-written protocols with no invariant: each is proved from its `safety` alone."""
 
 import pytest
-from accordant.pipeline.proof.declarations import extended
+from accordant.pipeline.proof.lemmas.declarations import extended
 
 from benchmarks.infer import bare, verdict
 from tests.compiling import ROOT, compile_spec

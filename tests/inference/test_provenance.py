@@ -3,8 +3,8 @@
 from itertools import product
 
 import pytest
+from accordant.inference.atoms.all_atoms import vocabulary
 from accordant.inference.atoms.entailment import entails
-from accordant.inference.atoms.vocabulary import vocabulary
 from accordant.inference.printing.declare import declarations
 from accordant.inference.printing.formulas import FormulaPrinter, name_variables
 from accordant.inference.sampling.evidence import Evidence

@@ -10,7 +10,7 @@ from accordant.frontend import compile_source
 from accordant.inference.logs.lists import appended_lists
 from accordant.inference.logs.shape import recognise
 from accordant.inference.printing.formulas import FormulaPrinter
-from accordant.pipeline.proof.declarations import extended
+from accordant.pipeline.proof.lemmas.declarations import extended
 from accordant.prove.lemmas.declaration import text_of
 
 from benchmarks.proofless import without_proof

@@ -13,7 +13,7 @@ import os, sys, zlib
 from itertools import count
 from pathlib import Path
 import z3
-from accordant.modelcheck.bmc.sat import Solver
+from accordant.modelcheck.circuits.sat import Solver
 from benchmarks.infer import bare, verdict
 from tests.inference.patiently import infer
 

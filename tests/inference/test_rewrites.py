@@ -5,7 +5,7 @@ import json
 import pytest
 from accordant.diagnostics import Source
 from accordant.frontend import compile_source
-from accordant.modelcheck.explicit.exhaustive import ExploreOptions, explore
+from accordant.modelcheck.explore.exhaustive import ExploreOptions, explore
 
 from benchmarks.rewrites import REWRITES, NotApplicable
 from benchmarks.rewrites.__main__ import CORPUS, RAFT, cases, main, name_of, set_of

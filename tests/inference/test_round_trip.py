@@ -5,18 +5,18 @@ from random import Random
 
 import pytest
 from accordant.diagnostics import Source
-from accordant.finite.evaluate import evaluate
-from accordant.finite.structure import Structure
+from accordant.finite.domains.structure import Structure
+from accordant.finite.reference.evaluator import evaluate
 from accordant.frontend import compile_source
-from accordant.inference.atoms.vocabulary import vocabulary
-from accordant.inference.lemma import Lemma, Part
+from accordant.inference.atoms.all_atoms import vocabulary
+from accordant.inference.language.lemma import Lemma, Part
 from accordant.inference.printing.declare import declarations
 from accordant.inference.printing.formulas import FormulaPrinter, name_variables
 from accordant.inference.printing.grouping import meanings
 from accordant.inference.quorum_facts import missing_facts
 from accordant.model.formulas.tags import paddings
 from accordant.model.term import conjunction
-from accordant.pipeline.proof.declarations import extended
+from accordant.pipeline.proof.lemmas.declarations import extended
 
 from tests.end_to_end.specs import specs
 from tests.end_to_end.states import any_state, small_starts

@@ -2,14 +2,14 @@
 
 import pytest
 from accordant.deadline import Deadline
-from accordant.inference.atoms.vocabulary import vocabulary
+from accordant.inference.atoms.all_atoms import vocabulary
 from accordant.inference.sampling import sizes
 from accordant.inference.sampling.evidence import Evidence
 from accordant.inference.search import instances
 from accordant.inference.search.candidates import Generalizer
 from accordant.inference.search.cti_solver import StepSolver
 from accordant.inference.search.induction import Proofs
-from accordant.inference.search.loop import Search
+from accordant.inference.search.loop import LemmaSearch
 
 from tests.inference.specimens import REGISTRATION, registration, smallest
 
@@ -24,12 +24,12 @@ safety few_owners:
 """Two applicants can't break it."""
 
 
-def begun(text: str) -> tuple[Search, Evidence]:
+def begun(text: str) -> tuple[LemmaSearch, Evidence]:
     model, never = registration(text), Deadline(None)
     scope = sizes.with_free_quorums(model, smallest(model))
     evidence = Evidence(model, vocabulary(model), seed=1, states=500)
     evidence.gather([scope])
-    return Search(StepSolver(model, scope, never), Proofs(model, never), evidence, 1), evidence
+    return LemmaSearch(StepSolver(model, scope, never), Proofs(model, never), evidence, 1), evidence
 
 
 @pytest.mark.ci

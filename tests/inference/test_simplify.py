@@ -8,10 +8,10 @@ from accordant.inference.logs.shape import find_log
 from accordant.inference.simplify import simplifications
 from accordant.model.slicing import Slice, weakened
 from accordant.model.validate import validate
-from accordant.pipeline.proof.declarations import extended
+from accordant.pipeline.proof.lemmas.declarations import extended
 from accordant.prove.encoding.sizes_as_quorums import with_quorum_tests
 from accordant.prove.hypotheses.used_assumptions import work_of
-from accordant.prove.obligations import has_sums
+from accordant.prove.obligations.generation import has_sums
 
 from tests.compiling import ROOT
 from tests.deciding import decide_claims

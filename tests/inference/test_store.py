@@ -1,14 +1,14 @@
 """What one source has reached refutes the lemmas of the others."""
 
 from accordant.deadline import Deadline
-from accordant.inference.atoms.vocabulary import vocabulary
-from accordant.inference.lemma import Lemma, Part
+from accordant.inference.atoms.all_atoms import vocabulary
+from accordant.inference.language.lemma import Lemma, Part
 from accordant.inference.sampling.evidence import Evidence
 from accordant.inference.sampling.store import Store
 from accordant.inference.sampling.walks import Walks
 from accordant.inference.search.cti_solver import StepSolver
 from accordant.inference.search.induction import Proofs
-from accordant.inference.search.loop import Search
+from accordant.inference.search.loop import LemmaSearch
 
 from tests.inference.specimens import registration, smallest
 
@@ -40,7 +40,7 @@ def test_sampled_instances_refute_a_lemma_and_stay_out_of_other_tables() -> None
 def test_a_guided_search_drops_a_lemma_that_the_walks_of_another_source_refute() -> None:
     store, deadline, scope = Store(), Deadline(None), smallest(MODEL)
     steps, proofs = StepSolver(MODEL, scope, deadline), Proofs(MODEL, deadline)
-    search = Search(steps, proofs, evidence(store, sampled=False), 0)
+    search = LemmaSearch(steps, proofs, evidence(store, sampled=False), 0)
     search.argument.lemmas[NEVER] = None
     assert not search._falsify(NEVER, 1)
     walks = Walks(MODEL, scope, (0, 1), 0)

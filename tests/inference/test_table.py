@@ -3,8 +3,8 @@
 from itertools import product
 
 import pytest
-from accordant.inference.atoms.vocabulary import vocabulary
-from accordant.inference.lemma import Lemma, Part
+from accordant.inference.atoms.all_atoms import vocabulary
+from accordant.inference.language.lemma import Lemma, Part
 from accordant.inference.sampling.columns import Columns
 from accordant.inference.sampling.evidence import Evidence
 from accordant.inference.sampling.program import TooLarge

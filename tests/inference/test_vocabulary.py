@@ -2,14 +2,14 @@
 
 import pytest
 from accordant.deadline import Deadline
-from accordant.inference.atoms.facts import Facts
-from accordant.inference.atoms.vocabulary import vocabulary
-from accordant.inference.lemma import Lemma
+from accordant.inference.atoms.all_atoms import vocabulary
+from accordant.inference.language.facts import Facts
+from accordant.inference.language.lemma import Lemma
 from accordant.inference.printing.declare import declarations
 from accordant.inference.printing.formulas import FormulaPrinter, name_variables
-from accordant.modelcheck.bmc.transition import State
-from accordant.modelcheck.instances.scope import carriers
-from accordant.pipeline.proof.declarations import extended
+from accordant.modelcheck.circuits.transition import State
+from accordant.modelcheck.sizes.scope import carriers
+from accordant.pipeline.proof.lemmas.declarations import extended
 from accordant.prove.lemmas.declaration import Declaration
 
 from tests.compiling import compile_spec

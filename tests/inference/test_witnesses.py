@@ -2,7 +2,7 @@
 
 import accordant
 import pytest
-from accordant.inference.atoms.vocabulary import vocabulary
+from accordant.inference.atoms.all_atoms import vocabulary
 from accordant.inference.printing.formulas import FormulaPrinter, name_variables
 
 from tests.compiling import ROOT, compile_spec

@@ -7,7 +7,7 @@ import accordant
 import pytest
 from accordant.interpreter import Upgrade
 from accordant.model.system import Requested
-from accordant.modelcheck.bug_search import Search
+from accordant.modelcheck.bugs.bug_search import ViolationSearch
 from accordant.pipeline.checks.interpreted import replay_upgrade, spec_of
 from accordant.upgrade.losses import exact
 from accordant.verdict import Reachable
@@ -56,7 +56,7 @@ def test_verify_replays_the_counterexample_of_an_upgrade(name):
 def test_a_counterexample_that_the_migration_prevents_is_contradicted():
     old = verified.ELECTION.replace("one_leader", "one")
     both = composed("rolling", old, RENAMED)
-    execution = Search(both.model).find_violation("one", 600)
+    execution = ViolationSearch(both.model).find_violation("one", 600)
     assert replay_upgrade(machine("rolling", old, RENAMED), both, execution).status == "confirmed"
     answer = replay_upgrade(machine("rolling", old, MIGRATED), both, execution)
     assert answer.status == "contradicted"
@@ -100,6 +100,6 @@ REFUTED = {
 def test_a_true_counterexample_is_not_contradicted(case):
     mode, *texts = REFUTED[case]
     both = composed(mode, *texts)
-    execution = Search(both.model).find_violation(None, 600)
+    execution = ViolationSearch(both.model).find_violation(None, 600)
     answer = replay_upgrade(machine(mode, *texts), both, execution)
     assert answer.status == ("confirmed" if mode == "stop" else "undecided")

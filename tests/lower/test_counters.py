@@ -4,7 +4,7 @@ import operator
 from itertools import product
 
 import pytest
-from accordant.finite.evaluate import evaluate
+from accordant.finite.reference.evaluator import evaluate
 from accordant.finite.steps.successors import rigid_structure, sized_carriers
 from accordant.model.term import Sort
 

@@ -6,8 +6,8 @@ from accordant.frontend import compile_source
 from accordant.model.sorts import IntegerSort, MapSort
 from accordant.model.validate import validate
 from accordant.prove.hypotheses.used_assumptions import work_of
-from accordant.prove.request import Stopping, Strategy
-from accordant.prove.solve import solve
+from accordant.prove.obligations.request import Stopping, Strategy
+from accordant.prove.solving.scheduling import solve
 from accordant.verdict import Proved
 
 HEAD = """protocol P

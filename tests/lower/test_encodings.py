@@ -12,13 +12,13 @@ from accordant.inference.find import Options, find
 from accordant.lower.actions import sharing
 from accordant.lower.state import storage
 from accordant.model.slicing import relevant
-from accordant.modelcheck.bmc.transition import Transition
-from accordant.modelcheck.explicit.breadth_first import NativeVisit
-from accordant.modelcheck.explicit.exhaustive import ExploreOptions, begin, explore
+from accordant.modelcheck.circuits.transition import Transition
+from accordant.modelcheck.explore.breadth_first import NativeVisit
+from accordant.modelcheck.explore.exhaustive import ExploreOptions, begin, explore
 from accordant.modelcheck.instances.enumeration import growing_scopes
-from accordant.modelcheck.instances.scope import Scope
-from accordant.pipeline.proof.claims import VerifyOptions
-from accordant.pipeline.proof.declarations import extended
+from accordant.modelcheck.sizes.scope import Scope
+from accordant.pipeline.proof.lemmas.claims import VerifyOptions
+from accordant.pipeline.proof.lemmas.declarations import extended
 from accordant.verdict import Refuted
 
 from benchmarks.scaling import KINDS, sizes, spec

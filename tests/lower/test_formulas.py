@@ -3,7 +3,7 @@
 import random
 
 import pytest
-from accordant.finite.evaluate import evaluate
+from accordant.finite.reference.evaluator import evaluate
 from accordant.finite.steps.successors import initial_structure, rigid_structure, sized_carriers
 from accordant.model.formulas.forms import instantiate
 from accordant.model.term import INT, AtMost, Var, exists, free_variables

@@ -11,7 +11,7 @@ from accordant.inference.printing.formulas import FormulaPrinter
 from accordant.model.history import with_history
 from accordant.model.term import Apply, Quantified, Var, equal, subterms
 from accordant.model.validate import validate
-from accordant.pipeline.proof.declarations import extended, keep, remembered
+from accordant.pipeline.proof.lemmas.declarations import extended, keep, remembered
 from accordant.prove.lemmas.declaration import Declaration
 from accordant.syntax.format import formatted
 

@@ -115,6 +115,7 @@ SHOWN = {
         "clocks drift at most 2 percent (monitored), and timers never fire early",
     ),
     "ppm": (PLAIN + "clocks drift 200 ppm\n", "at most 0.02 percent"),
+    "ClockLayout.skew": (PLAIN + "clocks drift 0, skew 9\n", "differ by at most 9 ms"),
     "ClockLayout.late": (PLAIN + "clocks drift 0, timers late 5\n", "timers fire at most 5 ms"),
     "ClockLayout.within": (PLAIN + "clocks drift 0, messages within 7\n", "within 7 ms or never"),
     "ask Model.questions": (ASKING, "asking `ready` has no effect"),

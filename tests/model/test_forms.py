@@ -4,7 +4,7 @@ import random
 from collections.abc import Callable
 
 import pytest
-from accordant.finite.evaluate import assignments, evaluate
+from accordant.finite.reference.evaluator import assignments, evaluate
 from accordant.model.formulas.forms import (
     instantiate,
     lift_conditionals,

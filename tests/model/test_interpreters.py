@@ -15,14 +15,14 @@ from typing import get_args
 import pytest
 import z3
 from accordant.deadline import Deadline
+from accordant.finite.domains.bounds import Span, spans
 from accordant.finite.domains.integers import OTHER, lookup
-from accordant.finite.evaluate import carrier, evaluate
-from accordant.finite.fast.bounds import Span, spans
+from accordant.finite.domains.structure import Structure, Value
 from accordant.finite.fast.compiled import compile_formula, known_sizes
-from accordant.finite.structure import Structure, Value
-from accordant.inference.atoms.atom import Atom
+from accordant.finite.reference.evaluator import carrier, evaluate
 from accordant.inference.backward.samples import Samples
 from accordant.inference.denial.states import Compiler, numbering, state_of
+from accordant.inference.language.atom import Atom
 from accordant.inference.sampling.samples import sample_of
 from accordant.inference.sampling.table import CompiledTable, PlainTable, Table, Tables
 from accordant.model.formulas.forms import (
@@ -61,16 +61,16 @@ from accordant.model.term import (
     subterms,
     symbols_of,
 )
-from accordant.modelcheck.bmc.ground import Grounder
-from accordant.modelcheck.bmc.sat import FALSE_LITERAL, TRUE_LITERAL
-from accordant.modelcheck.instances.scope import Scope
+from accordant.modelcheck.circuits.ground import Grounder
+from accordant.modelcheck.circuits.sat import FALSE_LITERAL, TRUE_LITERAL
+from accordant.modelcheck.sizes.scope import Scope
 from accordant.modelcheck.small_instance.instance import Instance
 from accordant.modelcheck.small_instance.states import State
 from accordant.native.engine import Engine, Limits
 from accordant.native.source import write
+from accordant.prove.encoding.rules import Signature
 from accordant.prove.encoding.translate import Translator
 from accordant.prove.solvers.instantiation import Instantiation
-from accordant.prove.solvers.rules import Signature
 from hypothesis import given, settings
 from hypothesis import strategies as st
 from msgspec.structs import replace
@@ -402,7 +402,7 @@ def test_the_guards_give_every_value_that_matters(monkeypatch) -> None:
         expected = list(reference(case))
         with monkeypatch.context() as patch:
             patch.setattr(
-                "accordant.finite.evaluate.spans",
+                "accordant.finite.reference.evaluator.spans",
                 lambda variable, *rest: spans(variable, *rest) + wide * (variable.sort == INT),
             )
             assert list(reference(case)) == expected, seed

@@ -3,9 +3,9 @@
 from pathlib import Path
 
 import pytest
-from accordant.modelcheck.confirm import confirmed
-from accordant.modelcheck.instances.scope import DUPLICATES
-from accordant.modelcheck.liveness.eventually import decide
+from accordant.modelcheck.executions.confirming import confirmed
+from accordant.modelcheck.liveness.eventually import decide_eventually as decide
+from accordant.modelcheck.sizes.scope import DUPLICATES
 from accordant.verdict import Cause, Possible, Reachable, Unknown
 
 from tests.compiling import model_of

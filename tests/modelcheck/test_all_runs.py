@@ -3,14 +3,14 @@ reductions, and a report states the bounds."""
 
 import pytest
 from accordant.describe.common import deep
-from accordant.modelcheck.confirm import confirmed
-from accordant.modelcheck.explicit.exhaustive import ExploreOptions, Turn
+from accordant.modelcheck.bugs import all_runs
+from accordant.modelcheck.bugs.all_runs import AllRuns
+from accordant.modelcheck.bugs.private_steps import private_moves
+from accordant.modelcheck.bugs.search import NoveltySearch
+from accordant.modelcheck.executions.confirming import confirmed
+from accordant.modelcheck.explore.exhaustive import ExploreOptions, Turn
 from accordant.modelcheck.instances.needs import claim_needs
-from accordant.modelcheck.instances.scope import Scope
-from accordant.modelcheck.novelty import all_runs
-from accordant.modelcheck.novelty.all_runs import AllRuns
-from accordant.modelcheck.novelty.private_steps import private_moves
-from accordant.modelcheck.novelty.search import NoveltySearch
+from accordant.modelcheck.sizes.scope import Scope
 from accordant.native.build import compiler
 from accordant.report.text.instances import runs_text
 from accordant.verdict import DeepBound

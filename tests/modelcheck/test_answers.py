@@ -34,7 +34,7 @@ def spec(handlers, claim):
 
 def status(handlers, clauses=""):
     model = model_of(spec(handlers, f"eventually ends{clauses}: true leads to Node.done"))
-    return eventually.decide(model, model.eventualities[0], 600.0).status
+    return eventually.decide_eventually(model, model.eventualities[0], 600.0).status
 
 
 ENDLESS = {
@@ -147,7 +147,7 @@ def after_crashes(handlers, **sizes):
     text = spec(f"{handlers}\n{AT_ZERO}", "eventually ends when stable: true leads to Node.done")
     text = text.replace(" never crashes", "").replace("message Ping", "message Ping fifo")
     model = model_of(text.replace("const leader(view: View): Node", ""))
-    return eventually.decide(model, model.eventualities[0], 600.0, sizes=sizes).status
+    return eventually.decide_eventually(model, model.eventualities[0], 600.0, sizes=sizes).status
 
 
 @pytest.mark.regression
@@ -172,7 +172,7 @@ def test_a_goal_is_not_possible_by_a_handler_that_code_never_reaches():
     handlers = "on request Go when ask ok() or not done: last := none\non request Go: done := true"
     text = spec(handlers, "possible ends: Node.done")
     model = model_of(text.replace("const leader(view: View): Node", ""))
-    assert possible.decide(model, model.possibilities[0], 600.0).status == "refuted"
+    assert possible.decide_possible(model, model.possibilities[0], 600.0).status == "refuted"
 
 
 def verified(tmp_path, text, *options):

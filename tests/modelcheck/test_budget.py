@@ -3,9 +3,9 @@
 import accordant
 import pytest
 from accordant.errors import UsageError
-from accordant.modelcheck.confirm import confirmed
-from accordant.modelcheck.instances.scope import CRASHES, DUPLICATES, REQUESTS
-from accordant.modelcheck.liveness.eventually import decide
+from accordant.modelcheck.executions.confirming import confirmed
+from accordant.modelcheck.liveness.eventually import decide_eventually as decide
+from accordant.modelcheck.sizes.scope import CRASHES, DUPLICATES, REQUESTS
 from accordant.verdict import Possible, Reachable, Unknown
 
 from tests.compiling import model_of

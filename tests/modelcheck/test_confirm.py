@@ -4,9 +4,9 @@ from dataclasses import replace
 
 import pytest
 from accordant.finite.steps.stepping import Updates
-from accordant.modelcheck.bug_search import Search
-from accordant.modelcheck.confirm import confirmed
-from accordant.modelcheck.replay import ReplayError
+from accordant.modelcheck.bugs.bug_search import ViolationSearch
+from accordant.modelcheck.executions.confirming import confirmed
+from accordant.modelcheck.executions.replaying import ReplayError
 from msgspec import structs
 
 from tests.compiling import model_of
@@ -28,7 +28,7 @@ SYMBOLS = {symbol.name: symbol for symbol in MODEL.symbols}
 
 @pytest.fixture(scope="module")
 def found():
-    return Search(MODEL).find_violation("few", 600.0)
+    return ViolationSearch(MODEL).find_violation("few", 600.0)
 
 
 def with_table(found, number, name, change):
@@ -89,4 +89,4 @@ def test_a_fault_in_the_compiled_evaluator_is_an_error_and_no_refutation(monkeyp
 
     monkeypatch.setattr(Updates, "changes", lossy)
     with pytest.raises(ReplayError, match="reference evaluator"):
-        confirmed(model, Search(model).find_violation("few", 600.0))
+        confirmed(model, ViolationSearch(model).find_violation("few", 600.0))

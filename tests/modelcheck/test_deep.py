@@ -5,10 +5,10 @@ from accordant.deadline import spend
 from accordant.describe.common import deep
 from accordant.model.system import Model
 from accordant.model.term import FALSE
-from accordant.modelcheck.confirm import confirmed
-from accordant.modelcheck.novelty import compiled
-from accordant.modelcheck.novelty.search import NoveltySearch
-from accordant.modelcheck.replay import ReplayError, violations
+from accordant.modelcheck.bugs import compiled
+from accordant.modelcheck.bugs.search import NoveltySearch
+from accordant.modelcheck.executions.confirming import confirmed
+from accordant.modelcheck.executions.replaying import ReplayError, violations
 from accordant.native import build
 from accordant.native.build import compiler, using_cores
 from accordant.native.concrete.printer import Printer, Unit
@@ -45,7 +45,7 @@ safety never_negative: Dial.right >= 0
 
 @pytest.fixture
 def only_in_c(monkeypatch):
-    monkeypatch.setattr("accordant.modelcheck.novelty.search._ALONE", 0)
+    monkeypatch.setattr("accordant.modelcheck.bugs.search._ALONE", 0)
     monkeypatch.setattr(NoveltySearch, "_walks", lambda *given: spend(0.1))
 
 
@@ -149,7 +149,7 @@ def test_one_seed_with_one_job_repeats_and_more_jobs_take_more_seeds(only_in_c, 
 @pytest.mark.ci
 def test_without_a_compiler_walks_remain_and_the_report_says_what_to_do(monkeypatch):
     monkeypatch.setattr(build, "compiler", lambda: None)
-    monkeypatch.setattr("accordant.modelcheck.novelty.search._WITHOUT", 0.5)
+    monkeypatch.setattr("accordant.modelcheck.bugs.search._WITHOUT", 0.5)
     search = NoveltySearch(lock()[0])
     assert search.violation("never_negative", LONG) is None
     assert search.violation("closed", LONG) is None  # it has done all that it can

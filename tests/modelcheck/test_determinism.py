@@ -8,7 +8,7 @@ from pathlib import Path
 import accordant
 import pytest
 from accordant.deadline import meter, spend
-from accordant.modelcheck.bug_search import Search
+from accordant.modelcheck.bugs.bug_search import ViolationSearch
 from accordant.modelcheck.scenarios import check as scenarios
 from accordant.native import build, engine
 
@@ -72,7 +72,7 @@ def test_an_unfinished_search_always_ends_at_the_same_state(
     model = compile_spec("specs/two_phase_commit.accord").model
 
     def search() -> tuple[object, float]:
-        before, own = meter().done, Search(model)
+        before, own = meter().done, ViolationSearch(model)
         return own.find_violation("agreement", 0.6).deep, meter().done - before
 
     with build.using_cores(1):
@@ -102,7 +102,7 @@ def test_one_job_has_one_thread_and_one_compiler_at_a_time(
     monkeypatch.setenv("ACCORDANT_CACHE", str(tmp_path))
     monkeypatch.setattr(subprocess, "Popen", Alone)
     monkeypatch.setattr(build, "usable_cpus", lambda: 8)
-    monkeypatch.setattr("accordant.pipeline.explore.explore", explored)
+    monkeypatch.setattr("accordant.pipeline.explore.run_explore", explored)
     with pytest.raises(accordant.UsageError, match="enough"):
         accordant.explore("paxos", jobs=1)
     assert len(started) >= 3

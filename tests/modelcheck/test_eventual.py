@@ -9,9 +9,9 @@ from accordant.cache import Cache
 from accordant.model.system import Model
 from accordant.model.validate import validate
 from accordant.modelcheck.liveness import eventually as eventual
-from accordant.modelcheck.liveness import state_graph
-from accordant.modelcheck.liveness.eventually import decide
-from accordant.modelcheck.liveness.fairness import labelled
+from accordant.modelcheck.liveness.eventually import decide_eventually as decide
+from accordant.modelcheck.liveness.fairness.labels import labelled
+from accordant.modelcheck.liveness.graphs import state_graph
 from accordant.native.build import NoCompiler
 from accordant.verdict import Possible, Reachable, Unknown
 from msgspec.structs import replace

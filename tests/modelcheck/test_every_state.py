@@ -3,12 +3,13 @@
 from pathlib import Path
 
 import pytest
-from accordant.finite.structure import Structure
+from accordant.finite.domains.structure import Structure
 from accordant.frontend import compile_file
 from accordant.model.system import Model
-from accordant.modelcheck.explicit import exhaustive as every_state
-from accordant.modelcheck.explicit.breadth_first import EvaluatedVisit, NativeVisit
-from accordant.modelcheck.explicit.exhaustive import ExploreOptions, explore
+from accordant.modelcheck.explore import checkpoints
+from accordant.modelcheck.explore import exhaustive as every_state
+from accordant.modelcheck.explore.breadth_first import EvaluatedVisit, NativeVisit
+from accordant.modelcheck.explore.exhaustive import ExploreOptions, explore
 from accordant.modelcheck.instances.enumeration import growing_scopes
 from accordant.native.build import NoCompiler
 from accordant.native.engine import Limits, Stop
@@ -31,7 +32,7 @@ def test_the_shortest_execution_is_found_with_the_engine_and_without(
     def no_compiler(*arguments: object, **more: object) -> NativeVisit:
         raise NoCompiler("there is no C compiler")
 
-    monkeypatch.setattr("accordant.modelcheck.explicit.searched.NativeVisit", no_compiler)
+    monkeypatch.setattr("accordant.modelcheck.explore.searched.NativeVisit", no_compiler)
     evaluated = explore(model, ExploreOptions())
     assert native.found is not None
     assert evaluated.found is not None
@@ -48,7 +49,7 @@ def start_of(model: Model, sizes: dict[str, int]) -> Structure:
 def test_a_visit_goes_on_where_it_was_saved(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("accordant.modelcheck.explicit.breadth_first._EARLY", 0.0)
+    monkeypatch.setattr("accordant.modelcheck.explore.breadth_first._EARLY", 0.0)
     model = compile_file(HERE.parent / "native" / "two_phase_tla.accord").model
     start = start_of(model, {"RM": 7})
     visit = NativeVisit(model, start, limits=Limits(threads=2), symmetric=False)
@@ -56,10 +57,10 @@ def test_a_visit_goes_on_where_it_was_saved(
     while visit.progress.states < 60_000:
         stop, _ = visit.run(0.01)
     assert stop is Stop.TIME
-    assert visit.save(tmp_path)
+    assert checkpoints.save(visit, tmp_path)
     visit.close()
     later = NativeVisit(model, start, symmetric=False)
-    assert later.restore(tmp_path)
+    assert checkpoints.restore(later, tmp_path)
     assert later.progress.states >= 60_000
     assert later.run(600) == (Stop.DONE, ())
     assert later.progress.states == 296_448

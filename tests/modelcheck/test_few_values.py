@@ -4,8 +4,8 @@ from pathlib import Path
 
 import accordant
 import pytest
-from accordant.modelcheck.explicit.few_values import few_values
 from accordant.modelcheck.instances.enumeration import growing_scopes
+from accordant.modelcheck.instances.few_integers import few_values
 
 from tests.compiling import model_of
 

@@ -5,9 +5,9 @@ from collections.abc import Iterator
 
 import pytest
 from accordant.deadline import Deadline
-from accordant.finite.evaluate import evaluate
+from accordant.finite.domains.structure import Structure
+from accordant.finite.reference.evaluator import evaluate
 from accordant.finite.steps.successors import machine
-from accordant.finite.structure import Structure
 from accordant.model.layout import RoleLayout
 from accordant.model.sorts import EnumSort, OpaqueSort, OrderedSort, RoleSort
 from accordant.model.system import Action, Model, Update
@@ -23,10 +23,10 @@ from accordant.model.term import (
     Term,
     Var,
 )
-from accordant.modelcheck.bmc.ground import Grounder, conjuncts
-from accordant.modelcheck.bmc.sat import FALSE_LITERAL, TRUE_LITERAL, Literal
-from accordant.modelcheck.bmc.transition import State, Transition
-from accordant.modelcheck.instances.scope import Scope
+from accordant.modelcheck.circuits.ground import Grounder, conjuncts
+from accordant.modelcheck.circuits.sat import FALSE_LITERAL, TRUE_LITERAL, Literal
+from accordant.modelcheck.circuits.transition import State, Transition
+from accordant.modelcheck.sizes.scope import Scope
 
 from tests.finite.random_actions import random_action
 from tests.finite.vocabulary import (

@@ -3,7 +3,7 @@
 import pytest
 import z3
 from accordant.deadline import Deadline, OutOfTime, budget
-from accordant.modelcheck.bmc.smt import IntegerCircuit
+from accordant.modelcheck.circuits.smt import IntegerCircuit
 
 
 def test_a_circuit_holds_its_terms_only_through_a_vector(monkeypatch) -> None:

@@ -2,9 +2,9 @@
 
 from accordant.diagnostics import Source
 from accordant.frontend import compile_source
-from accordant.modelcheck.alternatives import kind, other_kinds
-from accordant.modelcheck.bug_search import Search
-from accordant.modelcheck.replay import replay, violations
+from accordant.modelcheck.bugs.alternatives import kind, other_kinds
+from accordant.modelcheck.bugs.bug_search import ViolationSearch
+from accordant.modelcheck.executions.replaying import replay, violations
 from accordant.modelcheck.scenarios.check import decide
 from accordant.verdict import Reachable
 
@@ -30,7 +30,7 @@ safety dry: forall f: Floor: not f.wet
 
 def test_each_way_does_without_something() -> None:
     model = compile_source(Source("leaky.accord", LEAKY)).model
-    first = Search(model).find_violation("dry", 10)
+    first = ViolationSearch(model).find_violation("dry", 10)
     assert isinstance(first, Reachable)
     found = [first, *other_kinds(model, first, 10)]
     assert {kind(execution) for execution in found} == {

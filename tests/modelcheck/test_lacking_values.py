@@ -4,9 +4,10 @@ from pathlib import Path
 
 import pytest
 from accordant.model.system import Action, Model
-from accordant.modelcheck.instances.scope import REQUESTS
-from accordant.modelcheck.liveness import eventually, fairness, possible
-from accordant.modelcheck.liveness.confirm_fairness import unfairness
+from accordant.modelcheck.liveness import eventually, possible
+from accordant.modelcheck.liveness.fairness import labels as fairness
+from accordant.modelcheck.liveness.new_values.confirm_fairness import unfairness
+from accordant.modelcheck.sizes.scope import REQUESTS
 from accordant.verdict import Possible, Reachable, Unknown
 from msgspec.structs import replace
 
@@ -84,7 +85,7 @@ def edited(text: str, *edits: tuple[str, str]) -> str:
 
 def decided(text: str, **sizes: int) -> Possible | Reachable | Unknown:
     model = model_of(text)
-    return eventually.decide(model, model.eventualities[0], 60, sizes=sizes).verdict
+    return eventually.decide_eventually(model, model.eventualities[0], 60, sizes=sizes).verdict
 
 
 NEXT = "sent_to[f].next in log"
@@ -165,7 +166,7 @@ def test_only_a_loop_may_need_further_values() -> None:
 def test_a_next_value_in_a_loop_leaves_no_state_stuck() -> None:
     claim = "possible hears: forall f: Follower: f.heard\n"
     model = model_of(PINGS[: PINGS.index("eventually")] + claim)
-    assert isinstance(possible.decide(model, model.possibilities[0], 60).verdict, Possible)
+    assert isinstance(possible.decide_possible(model, model.possibilities[0], 60).verdict, Possible)
 
 
 @pytest.mark.regression
@@ -287,7 +288,7 @@ def test_a_lasso_is_unfair_under_stronger_assumptions(
     text: str, edit: tuple[str, str], words: str
 ) -> None:
     model = model_of(edited(text, edit))
-    found = eventually.decide(model, model.eventualities[0], 60).verdict
+    found = eventually.decide_eventually(model, model.eventualities[0], 60).verdict
     assert isinstance(found, Reachable)
     assert words in (unfairness(model, model_of(text).eventualities[0], found) or "")
 
@@ -303,7 +304,7 @@ CUT = {  # a spec, and the last step of a fair execution that reaches the goal
 def test_an_execution_cannot_stop_while_a_step_is_owed(text: str, last: str) -> None:
     model = model_of(text[: text.index("leads to")] + "leads to false\n")
     claim = model.eventualities[0]
-    found = eventually.decide(model, claim, 60).verdict
+    found = eventually.decide_eventually(model, claim, 60).verdict
     assert isinstance(found, Reachable)
     assert found.endless is not None
     count = [step.action.handler for step in found.trace.steps].index(last)
@@ -317,7 +318,7 @@ def test_an_execution_cannot_stop_while_a_step_is_owed(text: str, last: str) -> 
 def test_a_loop_is_unfair_if_it_loses_or_invents_each_copy() -> None:
     model = model_of(edited(RESENDS, ("heard := true", "heard := false")))
     claim = model.eventualities[0]
-    found = eventually.decide(model, claim, 60).verdict
+    found = eventually.decide_eventually(model, claim, 60).verdict
     assert isinstance(found, Reachable)
     assert found.endless is not None
 

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import accordant
 import pytest
-from accordant.modelcheck.explicit import exhaustive
+from accordant.modelcheck.explore import exhaustive
 from accordant.modelcheck.instances.enumeration import growing_scopes
 
 from tests.compiling import model_of

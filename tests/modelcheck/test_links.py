@@ -5,12 +5,12 @@ from pathlib import Path
 import accordant
 import pytest
 from accordant.errors import UsageError
-from accordant.modelcheck.explicit.breadth_first import EvaluatedVisit, NativeVisit
-from accordant.modelcheck.explicit.exhaustive import begin
-from accordant.modelcheck.interactive import Path as Execution
-from accordant.modelcheck.interactive import small_scope
+from accordant.modelcheck.bugs.search import NoveltySearch
+from accordant.modelcheck.explore.breadth_first import EvaluatedVisit, NativeVisit
+from accordant.modelcheck.explore.exhaustive import begin
+from accordant.modelcheck.explore.interactive import Path as Execution
+from accordant.modelcheck.explore.interactive import small_scope
 from accordant.modelcheck.liveness import eventually, possible
-from accordant.modelcheck.novelty.search import NoveltySearch
 from accordant.modelcheck.scenarios import check as scenarios
 from accordant.native.engine import Stop
 from accordant.verdict import Impossible, Possible, Reachable, Unknown
@@ -70,7 +70,7 @@ def retry(network: str, faults: str = "never crashes", without: str = "") -> str
 
 def leads_to(text: str) -> Possible | Reachable | Unknown:
     model = model_of(text)
-    return eventually.decide(model, model.eventualities[0], 120).verdict
+    return eventually.decide_eventually(model, model.eventualities[0], 120).verdict
 
 
 def handlers(verdict: object) -> list[str]:
@@ -176,7 +176,7 @@ def test_a_step_with_many_sends_gets_a_longer_link() -> None:
 
 def stays_possible(text: str) -> Possible | Reachable | Unknown:
     model = model_of(text)
-    return possible.decide(model, model.possibilities[0], 120).verdict
+    return possible.decide_possible(model, model.possibilities[0], 120).verdict
 
 
 def test_a_consumed_message_leaves_a_stuck_state() -> None:

@@ -3,7 +3,7 @@
 from pathlib import Path
 
 import pytest
-from accordant.modelcheck.liveness.eventually import decide
+from accordant.modelcheck.liveness.eventually import decide_eventually as decide
 from accordant.verdict import Reachable
 
 from tests.compiling import model_of

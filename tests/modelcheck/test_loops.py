@@ -4,7 +4,7 @@ from collections.abc import Sequence
 from itertools import combinations
 
 import pytest
-from accordant.modelcheck.liveness.fair_cycles import Graph, Kind, fair_part, loop
+from accordant.modelcheck.liveness.graphs.fair_cycles import Graph, Kind, fair_part, loop
 from hypothesis import given
 from hypothesis import strategies as st
 

@@ -6,17 +6,17 @@ from pathlib import Path
 import pytest
 from accordant.deadline import Deadline, spend
 from accordant.frontend import compile_file
-from accordant.modelcheck.agenda import Agenda
-from accordant.modelcheck.bmc.transition import State
-from accordant.modelcheck.bug_search import Search
+from accordant.modelcheck.bugs.bug_search import ViolationSearch
+from accordant.modelcheck.circuits.transition import State
 from accordant.modelcheck.instances.enumeration import growing_scopes
 from accordant.modelcheck.instances.needs import (
     claim_needs,
     is_inductive,
     minimum_sizes,
 )
-from accordant.modelcheck.instances.scope import uniform_scopes, with_parameters
-from accordant.pipeline.proof.claims import VerifyOptions
+from accordant.modelcheck.sizes.agenda import Agenda
+from accordant.modelcheck.sizes.scope import uniform_scopes, with_parameters
+from accordant.pipeline.proof.lemmas.claims import VerifyOptions
 from accordant.turns import interleave
 from msgspec.structs import replace
 
@@ -109,7 +109,7 @@ def test_the_solver_finds_no_violating_state_below_the_least_sizes(name):
 
 
 def test_a_bug_that_needs_more_values_than_usual_is_found():
-    found = Search(shelf(THREE)).find_violation("claim", 120)
+    found = ViolationSearch(shelf(THREE)).find_violation("claim", 120)
     assert len(found.trace.steps) == 3
 
 

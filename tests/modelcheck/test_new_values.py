@@ -4,11 +4,11 @@ from pathlib import Path
 
 import accordant
 import pytest
-from accordant.modelcheck.confirm import confirmed
-from accordant.modelcheck.instances.scope import REQUESTS
-from accordant.modelcheck.liveness import labelled
-from accordant.modelcheck.liveness.eventually import decide
+from accordant.modelcheck.executions.confirming import confirmed
+from accordant.modelcheck.liveness.eventually import decide_eventually as decide
+from accordant.modelcheck.liveness.graphs import labelled
 from accordant.modelcheck.liveness.new_values import lasso_search as search
+from accordant.modelcheck.sizes.scope import REQUESTS
 from accordant.verdict import Possible, Reachable, Unknown
 
 from tests.compiling import model_of

@@ -8,15 +8,15 @@ from random import Random
 import pytest
 from accordant.deadline import Deadline
 from accordant.describe.common import deep
+from accordant.inference.sampling.random_walks import Walker
 from accordant.model.system import Model
 from accordant.model.term import conjunction, conjuncts
-from accordant.modelcheck.confirm import confirmed
+from accordant.modelcheck.bugs import sparse
+from accordant.modelcheck.bugs.instances import initial_states
+from accordant.modelcheck.bugs.search import NoveltySearch
+from accordant.modelcheck.executions.confirming import confirmed
+from accordant.modelcheck.executions.replaying import ReplayError, respects_priority
 from accordant.modelcheck.instances.drawn import Draws
-from accordant.modelcheck.novelty import sparse
-from accordant.modelcheck.novelty.instances import initial_states
-from accordant.modelcheck.novelty.search import NoveltySearch
-from accordant.modelcheck.random_walks import Walker
-from accordant.modelcheck.replay import ReplayError, respects_priority
 from accordant.modelcheck.scenarios.check import decide
 from accordant.report.text.instances import deep_lines
 from accordant.verdict import Reachable
@@ -141,7 +141,7 @@ def test_bugs_with_times_and_logs(name: str, claim: str) -> None:
 @pytest.mark.slow
 def test_no_process_has_other_results() -> None:
     code = (
-        "from accordant.modelcheck.novelty.search import NoveltySearch\n"
+        "from accordant.modelcheck.bugs.search import NoveltySearch\n"
         "from tests.compiling import compile_spec\n"
         "for name in ('etcd_bug', 'checkpoint_lease_granted_twice'):\n"
         "    some = NoveltySearch(compile_spec(f'benchmarks/broken/{name}.accord').model)\n"
@@ -166,9 +166,10 @@ def test_a_scenario_may_need_an_amount_that_no_instance_has() -> None:
 
 
 def test_a_report_says_what_was_never_reached() -> None:
-    some = NoveltySearch(model_of(WALLET))
+    model = model_of(WALLET)
+    some = NoveltySearch(model)
     some.violation("fee_only", work=0.02)
-    _, *unseen = deep_lines(deep(some.bound))
+    _, *unseen = deep_lines(deep(model, some.bound))
     assert unseen == ["never ran Bank.on_request_close", "never output Closed"]
 
 
@@ -182,7 +183,10 @@ safety never: not N.found
 """)
     some = NoveltySearch(model)
     assert some.violation("never", work=0.02) is None
-    assert next(deep_lines(deep(some.bound))) == "0 steps in executions of up to 0 steps, with 1 N"
+    assert (
+        next(deep_lines(deep(model, some.bound)))
+        == "0 steps in executions of up to 0 steps, with 1 N"
+    )
 
 
 @pytest.mark.ci

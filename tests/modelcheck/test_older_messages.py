@@ -1,9 +1,9 @@
 """An endless exchange on a stable network that only two older messages keep going."""
 
 import pytest
-from accordant.modelcheck.confirm import confirmed
-from accordant.modelcheck.instances.scope import OLDER
-from accordant.modelcheck.liveness.eventually import decide
+from accordant.modelcheck.executions.confirming import confirmed
+from accordant.modelcheck.liveness.eventually import decide_eventually as decide
+from accordant.modelcheck.sizes.scope import OLDER
 from accordant.verdict import Reachable
 
 from tests.compiling import model_of

@@ -2,12 +2,12 @@
 
 import pytest
 from accordant.modelcheck.instances.initial_states import starts
-from accordant.modelcheck.instances.scope import Scope, Sizes, with_range
 from accordant.modelcheck.liveness.concrete.deadlines import with_deadlines
 from accordant.modelcheck.liveness.concrete.events import Events
 from accordant.modelcheck.liveness.concrete.periods import repeats_for_ever
 from accordant.modelcheck.liveness.concrete.runs import Environment, Run
-from accordant.modelcheck.liveness.instances import with_sets
+from accordant.modelcheck.liveness.survey import with_sets
+from accordant.modelcheck.sizes.scope import Scope, Sizes, with_range
 
 from tests.compiling import model_of
 

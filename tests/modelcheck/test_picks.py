@@ -3,7 +3,7 @@
 from pathlib import Path
 
 import pytest
-from accordant.modelcheck.liveness.possible import decide
+from accordant.modelcheck.liveness.possible import decide_possible as decide
 from accordant_runtime.load import load
 
 from tests.command.running import run

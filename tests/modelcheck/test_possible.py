@@ -4,9 +4,10 @@ from pathlib import Path
 
 import pytest
 from accordant.cache import Cache
-from accordant.finite.evaluate import evaluate
+from accordant.finite.reference.evaluator import evaluate
 from accordant.model.system import Crashed, Model
-from accordant.modelcheck.liveness.possible import counts, decide
+from accordant.modelcheck.liveness.possible import counts
+from accordant.modelcheck.liveness.possible import decide_possible as decide
 from accordant.verdict import Possible, Reachable, Unknown
 from msgspec.structs import replace
 

@@ -5,15 +5,15 @@ import shlex
 import accordant
 import pytest
 from accordant.deadline import Deadline
-from accordant.modelcheck.confirm import confirmed
-from accordant.modelcheck.explicit.starts import begin
+from accordant.modelcheck.executions.confirming import confirmed
 from accordant.modelcheck.instances.enumeration import probe_scopes
+from accordant.modelcheck.instances.first_states import begin
 from accordant.modelcheck.liveness.concrete.lassos import Lassos
-from accordant.modelcheck.liveness.eventually import decide
-from accordant.modelcheck.liveness.fairness import labelled
-from accordant.modelcheck.liveness.instances import Survey
-from accordant.modelcheck.liveness.labelled import Instance
+from accordant.modelcheck.liveness.eventually import decide_eventually as decide
+from accordant.modelcheck.liveness.fairness.labels import labelled
+from accordant.modelcheck.liveness.graphs.labelled import Instance
 from accordant.modelcheck.liveness.probe import Probe
+from accordant.modelcheck.liveness.survey.surveying import Survey
 from accordant.native.build import compiler
 from accordant.verdict import Reachable, Unknown
 

@@ -6,7 +6,7 @@ import pkgutil
 import re
 
 from accordant.modelcheck import liveness
-from accordant.modelcheck.liveness.reductions import STATEMENTS, Bound, Omission, concluded
+from accordant.modelcheck.liveness.fairness.reductions import STATEMENTS, Bound, Omission, concluded
 from accordant.verdict import Explored, Possible, Unknown
 
 PASSED = Possible((Explored("1 Node", 10),))

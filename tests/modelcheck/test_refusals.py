@@ -43,8 +43,8 @@ BOUNDED = EXPIRY.replace("1 percent", "1 percent, timers late 10")
 )
 def test_a_claim_is_refused_where_it_depends_on_a_clock(text, expected):
     model = model_of(text)
-    checker = possible if model.possibilities else eventually
-    refusal = checker.decide(model, *model.possibilities, *model.eventualities, 60).verdict
+    checker = possible.decide_possible if model.possibilities else eventually.decide_eventually
+    refusal = checker(model, *model.possibilities, *model.eventualities, 60).verdict
     assert refusal.cause is Cause.UNSUPPORTED
     assert expected in refusal.reason
 
@@ -95,7 +95,7 @@ ADVISED = {
 def test_following_the_advice_gives_a_verdict(name):
     def decided(text):
         model = model_of(text)
-        return eventually.decide(model, model.eventualities[0], 60).verdict
+        return eventually.decide_eventually(model, model.eventualities[0], 60).verdict
 
     text, line, old, new = ADVISED[name]
     refusal = decided(text)

@@ -1,7 +1,7 @@
 """A scenario's step about a call matches each `await` of its operation."""
 
 import pytest
-from accordant.modelcheck.confirm import confirmed
+from accordant.modelcheck.executions.confirming import confirmed
 from accordant.modelcheck.scenarios.check import decide
 from accordant.verdict import Impossible, Reachable
 

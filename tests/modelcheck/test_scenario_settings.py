@@ -3,10 +3,10 @@
 import pytest
 from accordant.diagnostics import SpecError
 from accordant.model.system import Model, Scenario
-from accordant.modelcheck.confirm import confirmed
+from accordant.modelcheck.executions.confirming import confirmed
 from accordant.modelcheck.scenarios import check as search
 from accordant.modelcheck.scenarios.check import decide
-from accordant.pipeline.proof.claims import VerifyOptions
+from accordant.pipeline.proof.lemmas.claims import VerifyOptions
 from accordant.pipeline.verify import run_stages
 from accordant.verdict import Cause, Impossible, Reachable, ScenarioResult, Unknown
 

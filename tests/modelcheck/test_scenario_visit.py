@@ -2,17 +2,17 @@
 
 import pytest
 from accordant.deadline import Deadline, OutOfTime
-from accordant.finite.structure import Structure
+from accordant.finite.domains.structure import Structure
 from accordant.model.term import FALSE
-from accordant.modelcheck.instances.cutoff import SpareValues, Used
 from accordant.modelcheck.instances.initial_states import starts
-from accordant.modelcheck.instances.scenario_carriers import instance
 from accordant.modelcheck.scenarios import check as scenarios
 from accordant.modelcheck.scenarios import native as scenario_visit
 from accordant.modelcheck.scenarios.check import decide
 from accordant.modelcheck.scenarios.model import ScenarioModel
 from accordant.modelcheck.scenarios.native import seek
 from accordant.modelcheck.scenarios.stages import ScenarioVisit
+from accordant.modelcheck.sizes.cutoff import SpareValues, Used
+from accordant.modelcheck.sizes.scenario_carriers import instance
 from accordant.native.build import NoCompiler
 from accordant.native.engine import Stop
 from accordant.verdict import Impossible, Reachable, ScenarioResult, Unknown
@@ -99,7 +99,7 @@ FOURTEEN_LAMPS = f"""{LAMPS}scenario all_lit:
 def at_once(monkeypatch: pytest.MonkeyPatch) -> None:
     """Ask the engine at once."""
     monkeypatch.setattr(scenarios, "_ALONE", 0.0)
-    monkeypatch.setattr(scenarios._Search, "_early", lambda *given: None)
+    monkeypatch.setattr(scenarios._ScenarioSearch, "_early", lambda *given: None)
 
 
 def result_of(spec: str, given: str, seconds: float = 60.0) -> ScenarioResult:
@@ -127,7 +127,7 @@ def test_the_engine_answers_as_the_evaluator_does(
     monkeypatch.setattr(scenarios, "compiler", lambda: None)
     expected = told(result_of(spec, given))
     monkeypatch.setattr(scenarios, "compiler", lambda: ("cc",))
-    monkeypatch.setattr(scenarios._Search, "_evaluated", _late)
+    monkeypatch.setattr(scenarios._ScenarioSearch, "_evaluated", _late)
     assert told(result_of(spec, given)) == expected
 
 

@@ -5,7 +5,7 @@ from accordant.deadline import OutOfTime
 from accordant.modelcheck.scenarios import check as scenarios
 from accordant.modelcheck.scenarios.check import decide, shown
 from accordant.modelcheck.scenarios.stages import ScenarioVisit
-from accordant.pipeline.proof.claims import VerifyOptions
+from accordant.pipeline.proof.lemmas.claims import VerifyOptions
 from accordant.verdict import Impossible, Reachable, ScenarioResult, Step, Unknown
 
 from tests.compiling import model_of

@@ -8,7 +8,9 @@ from pathlib import Path
 import accordant
 import pytest
 from accordant.frontend import compile_file
-from accordant.modelcheck.explicit.exhaustive import (
+from accordant.modelcheck.bugs.search import NoveltySearch
+from accordant.modelcheck.executions.replaying import violations
+from accordant.modelcheck.explore.exhaustive import (
     Ending,
     ExploreOptions,
     Schedule,
@@ -17,8 +19,6 @@ from accordant.modelcheck.explicit.exhaustive import (
     Visited,
 )
 from accordant.modelcheck.instances.enumeration import growing_scopes
-from accordant.modelcheck.novelty.search import NoveltySearch
-from accordant.modelcheck.replay import violations
 
 OVERSOLD = Path(__file__).parent / "lists/oversold.accord"
 TERMS = Path(__file__).parents[2] / "benchmarks/broken/terms_broken.accord"
@@ -130,7 +130,7 @@ def test_a_deep_turn_frees_its_search_without_the_cycle_collector(monkeypatch) -
         searches.append(weakref.ref(search := NoveltySearch(*arguments)))
         return search
 
-    monkeypatch.setattr("accordant.modelcheck.explicit.exhaustive.NoveltySearch", watched)
+    monkeypatch.setattr("accordant.modelcheck.explore.exhaustive.NoveltySearch", watched)
     model = compile_file(TERMS).model
     gc.disable()
     try:

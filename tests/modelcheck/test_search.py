@@ -1,13 +1,13 @@
 """The bounded search finds the executions of the wrong twins, and none of the right ones."""
 
 import pytest
-from accordant.finite.evaluate import evaluate
+from accordant.finite.reference.evaluator import evaluate
 from accordant.finite.steps.successors import initial_structure, machine
 from accordant.model.system import Model
-from accordant.modelcheck.bug_search import Search, SearchOptions
+from accordant.modelcheck.bugs.bug_search import SearchOptions, ViolationSearch
+from accordant.modelcheck.executions.replaying import is_initial, violations
 from accordant.modelcheck.instances.enumeration import search_scopes
-from accordant.modelcheck.instances.scope import Scope
-from accordant.modelcheck.replay import is_initial, violations
+from accordant.modelcheck.sizes.scope import Scope
 from accordant.verdict import NotReached, Reachable
 
 from tests.compiling import model_of
@@ -57,7 +57,7 @@ def test_wrong_twins_are_caught(name: str, violated: str, steps: int) -> None:
 @pytest.mark.slow
 @pytest.mark.parametrize("name", ["paxos", "two_phase_commit"])
 def test_proved_specs_have_no_violation(name: str) -> None:
-    found = Search(model_of_file(f"{name}.accord"), SearchOptions(2)).find_violation(None)
+    found = ViolationSearch(model_of_file(f"{name}.accord"), SearchOptions(2)).find_violation(None)
     assert isinstance(found, NotReached)
     assert found.deep.steps > 100_000
 
@@ -70,7 +70,7 @@ def test_the_shortest_execution_is_as_short_as_an_exhaustive_search_finds() -> N
     )
     text = text.replace("fact everyone_is_all: forall q: Everyone, p: Participant: p in q", "")
     model = model_of(text)
-    found = check(model, Search(model, PATIENT).find_violation("agreement"))
+    found = check(model, ViolationSearch(model, PATIENT).find_violation("agreement"))
     start = initial_structure(model, found.trace.states[0])
     broken = next(p for p in model.properties if p.name == "agreement")
     compiled = machine(model).compile(broken.formula)
@@ -80,18 +80,18 @@ def test_the_shortest_execution_is_as_short_as_an_exhaustive_search_finds() -> N
 
 def test_steps_that_share_a_ghost_are_ordered() -> None:
     model = model_of(SHARED_GHOST)
-    check(model, Search(model, PATIENT).find_violation("quiet"))
+    check(model, ViolationSearch(model, PATIENT).find_violation("quiet"))
 
 
 @pytest.mark.slow
 def test_a_failed_assertion_is_the_last_step() -> None:
     model = model_of(ASSERTING)
     (assertion,) = (a for action in model.actions for a in action.assertions)
-    found = check(model, Search(model, PATIENT).find_violation(assertion.name))
+    found = check(model, ViolationSearch(model, PATIENT).find_violation(assertion.name))
     names = [step.action.name for step in found.trace.steps]
     assert sorted(names) == ["Clock.on_timeout_beat"] * 2 + ["Watch.on_next"] * 2
     assert names[-1] == "Watch.on_next"
-    assert check(model, Search(model, PATIENT).find_violation(None)).name == assertion.name
+    assert check(model, ViolationSearch(model, PATIENT).find_violation(None)).name == assertion.name
 
 
 @pytest.mark.ci
@@ -100,13 +100,13 @@ def test_an_initial_violation_is_an_execution_without_steps() -> None:
         "\n\nsafety begun: exists t: Transaction: requested Begin(t)\n"
     )
     model = model_of(text)
-    found = check(model, Search(model, PATIENT).find_violation("begun"))
+    found = check(model, ViolationSearch(model, PATIENT).find_violation("begun"))
     assert found.trace.steps == ()
 
 
 @pytest.mark.slow
 def test_questions_share_one_unrolling() -> None:
-    search = Search(model_of_file("flawed/two_phase_commit_majority.accord"), PATIENT)
+    search = ViolationSearch(model_of_file("flawed/two_phase_commit_majority.accord"), PATIENT)
     first = check(search.model, search.find_violation("agreement"))
     second = check(search.model, search.find_violation("unanimity"))
     again = check(search.model, search.find_violation("agreement"))
@@ -116,7 +116,9 @@ def test_questions_share_one_unrolling() -> None:
 
 @pytest.mark.slow
 def test_no_time_is_no_answer() -> None:
-    found = Search(model_of_file("paxos.accord"), SearchOptions(seconds=0.0)).find_violation(None)
+    found = ViolationSearch(
+        model_of_file("paxos.accord"), SearchOptions(seconds=0.0)
+    ).find_violation(None)
     assert isinstance(found, NotReached)
     assert found.bound == "nothing was searched within the time limit"
 
@@ -125,7 +127,7 @@ def test_no_time_is_no_answer() -> None:
 def test_every_action_of_the_specs_can_happen() -> None:
     for name in ("paxos.accord", "two_phase_commit.accord"):
         model = model_of_file(name)
-        seen, bound = Search(model, PATIENT).find_enabled()
+        seen, bound = ViolationSearch(model, PATIENT).find_enabled()
         assert seen == {action.name for action in model.actions}
         assert "random executions" in bound
 

@@ -4,11 +4,12 @@ from pathlib import Path
 
 import accordant
 import pytest
-from accordant.finite.domains.settings import with_all_kinds
+from accordant.finite.reference.settings import with_all_kinds
 from accordant.model.system import Model
-from accordant.modelcheck.instances.scope import Scope
-from accordant.modelcheck.liveness import all_kinds, eventually, possible
+from accordant.modelcheck.liveness import eventually, possible
+from accordant.modelcheck.liveness.graphs import all_kinds
 from accordant.modelcheck.scenarios.check import decide
+from accordant.modelcheck.sizes.scope import Scope
 from accordant.verdict import Impossible, Possible, Reachable, Unknown
 
 from tests.compiling import model_of
@@ -61,7 +62,9 @@ def model(claim: str, case: dict[str, object]) -> Model:
 @pytest.mark.parametrize("case", CASES.values(), ids=CASES.keys())
 def test_a_value_between_the_samples_refutes_liveness(case: dict[str, object]) -> None:
     one = model(DONE, case)
-    assert isinstance(eventually.decide(one, one.eventualities[0], 60).verdict, Reachable)
+    assert isinstance(
+        eventually.decide_eventually(one, one.eventualities[0], 60).verdict, Reachable
+    )
 
 
 @pytest.mark.regression
@@ -69,7 +72,7 @@ def test_a_value_between_the_samples_refutes_liveness(case: dict[str, object]) -
 @pytest.mark.parametrize("name", ["tested", "stored"])
 def test_it_leads_to_a_stuck_state_and_lets_a_scenario_happen(name: str) -> None:
     one = model(f"{POSSIBLE}\n{SCENARIO}", CASES[name])
-    assert isinstance(possible.decide(one, one.possibilities[0], 60).verdict, Reachable)
+    assert isinstance(possible.decide_possible(one, one.possibilities[0], 60).verdict, Reachable)
     assert isinstance(decide(one, one.scenarios[0], 60).verdict, Reachable)
 
 
@@ -78,14 +81,16 @@ def test_it_leads_to_a_stuck_state_and_lets_a_scenario_happen(name: str) -> None
 @pytest.mark.parametrize("name", ["tested", "stored"])
 def test_it_is_explored(tmp_path: Path, name: str, monkeypatch: pytest.MonkeyPatch) -> None:
     # The search for a bug would find it too.
-    monkeypatch.setattr("accordant.pipeline.proof.explored._searched", lambda _, found, __: found)
+    monkeypatch.setattr(
+        "accordant.pipeline.proof.liveness.explored._searched", lambda _, found, __: found
+    )
     (path := tmp_path / "spec.accord").write_text(text(SAFE, CASES[name]))
     assert accordant.explore(path, size="int=2").violated == "moves"
 
 
 def test_a_pass_with_all_values_has_no_bound() -> None:
     one = model(f"{DONE}\n{SCENARIO}", TESTED | {"test": "100 // batch = 0"})
-    found = eventually.decide(one, one.eventualities[0], 60).verdict
+    found = eventually.decide_eventually(one, one.eventualities[0], 60).verdict
     assert isinstance(found, Possible)
     assert not found.budget
     assert isinstance(decide(one, one.scenarios[0], 60).verdict, Impossible)
@@ -96,8 +101,8 @@ def test_a_pass_with_all_values_has_no_bound() -> None:
 def test_each_verdict_names_a_setting_with_too_many_values(tmp_path: Path) -> None:
     one = model(f"{DONE}\n{POSSIBLE}\n{SCENARIO}", LARGE)
     for found in (
-        eventually.decide(one, one.eventualities[0], 60).verdict,
-        possible.decide(one, one.possibilities[0], 60).verdict,
+        eventually.decide_eventually(one, one.eventualities[0], 60).verdict,
+        possible.decide_possible(one, one.possibilities[0], 60).verdict,
     ):
         assert isinstance(found, Possible)
         assert found.budget.startswith("the setting batch within 2 of")
@@ -146,8 +151,8 @@ def test_a_pass_names_the_setting_if_the_second_search_does_not_finish(
     monkeypatch.setattr(all_kinds, "KINDS_WORK", 0.0)
     one = model(f"{DONE}\n{POSSIBLE}", TESTED)
     for found in (
-        eventually.decide(one, one.eventualities[0], 60).verdict,
-        possible.decide(one, one.possibilities[0], 60).verdict,
+        eventually.decide_eventually(one, one.eventualities[0], 60).verdict,
+        possible.decide_possible(one, one.possibilities[0], 60).verdict,
     ):
         assert isinstance(found, Possible)
         assert found.budget.startswith("the setting batch within 2 of")
@@ -156,7 +161,7 @@ def test_a_pass_names_the_setting_if_the_second_search_does_not_finish(
 def test_a_goal_that_needs_a_value_between_the_samples_is_possible() -> None:
     retrying = text("possible can_stick: Worker.stuck", TESTED)
     one = model_of(retrying.replace("else: done := true", "else: arm work"))
-    assert isinstance(possible.decide(one, one.possibilities[0], 60).verdict, Possible)
+    assert isinstance(possible.decide_possible(one, one.possibilities[0], 60).verdict, Possible)
 
 
 GAP = """protocol Gap
@@ -178,4 +183,6 @@ eventually wraps: Worker.count = 24 leads to Worker.count = 0
 @pytest.mark.ci
 def test_the_values_of_a_setting_do_not_hide_a_gap_that_a_counter_crosses() -> None:
     one = model_of(GAP)
-    assert isinstance(eventually.decide(one, one.eventualities[0], 60).verdict, Reachable)
+    assert isinstance(
+        eventually.decide_eventually(one, one.eventualities[0], 60).verdict, Reachable
+    )

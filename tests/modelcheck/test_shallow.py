@@ -3,13 +3,13 @@
 from pathlib import Path
 
 import pytest
-from accordant.modelcheck.bug_search import steps_for, work_of_steps
-from accordant.modelcheck.confirm import confirmed
-from accordant.modelcheck.explicit.exhaustive import ExploreOptions, look
-from accordant.modelcheck.explicit.searched import searched
+from accordant.modelcheck.bugs.bug_search import steps_for, work_of_steps
+from accordant.modelcheck.bugs.search import NoveltySearch
+from accordant.modelcheck.executions.confirming import confirmed
+from accordant.modelcheck.explore.exhaustive import ExploreOptions, look
+from accordant.modelcheck.explore.searched import searched
 from accordant.modelcheck.instances.needs import claim_needs
-from accordant.modelcheck.instances.scope import Scope, Sizes
-from accordant.modelcheck.novelty.search import NoveltySearch
+from accordant.modelcheck.sizes.scope import Scope, Sizes
 from accordant.native import build
 
 from tests.compiling import model_of

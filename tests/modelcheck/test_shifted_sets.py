@@ -1,10 +1,10 @@
 """Livelocks whose ever greater values travel in sets."""
 
 import pytest
-from accordant.modelcheck.confirm import confirmed
-from accordant.modelcheck.liveness.eventually import decide
-from accordant.modelcheck.liveness.fairness import labelled
-from accordant.modelcheck.liveness.livelock import can_shift_all, shiftable
+from accordant.modelcheck.executions.confirming import confirmed
+from accordant.modelcheck.liveness.eventually import decide_eventually as decide
+from accordant.modelcheck.liveness.fairness.labels import labelled
+from accordant.modelcheck.liveness.graphs.livelock import can_shift_all, shiftable
 from accordant.verdict import Reachable
 
 from tests.compiling import model_of

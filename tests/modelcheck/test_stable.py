@@ -10,9 +10,9 @@ from accordant.describe.counterexamples.stalls import why_stalled
 from accordant.finite.steps.successors import machine
 from accordant.model.system import Crashed, Model, Received
 from accordant.model.term import Sort
-from accordant.modelcheck.confirm import confirmed
-from accordant.modelcheck.dead_variables import without_dead_values
-from accordant.modelcheck.liveness.eventually import decide
+from accordant.modelcheck.executions.confirming import confirmed
+from accordant.modelcheck.explore.dead_variables import without_dead_values
+from accordant.modelcheck.liveness.eventually import decide_eventually as decide
 from accordant.modelcheck.liveness.stable import zones
 from accordant.verdict import Possible, Reachable, Unknown
 

@@ -10,8 +10,8 @@ from random import Random
 from typing import Any
 
 import pytest
-from accordant.modelcheck.confirm import confirmed
-from accordant.modelcheck.liveness.eventually import decide
+from accordant.modelcheck.executions.confirming import confirmed
+from accordant.modelcheck.liveness.eventually import decide_eventually as decide
 from accordant.verdict import Possible, Reachable
 
 from tests.compiling import model_of

@@ -10,10 +10,10 @@ from accordant.modelcheck.instances.enumeration import small_instances
 from accordant.modelcheck.instances.initial_states import starts
 from accordant.modelcheck.liveness import eventually as eventual
 from accordant.modelcheck.liveness import possible
-from accordant.modelcheck.liveness.fairness import labelled
-from accordant.modelcheck.liveness.instances import with_sets
-from accordant.modelcheck.liveness.labelled import Instance
-from accordant.modelcheck.liveness.state_graph import CompiledGraph
+from accordant.modelcheck.liveness.fairness.labels import labelled
+from accordant.modelcheck.liveness.graphs.labelled import Instance
+from accordant.modelcheck.liveness.graphs.state_graph import CompiledGraph
+from accordant.modelcheck.liveness.survey import with_sets
 from accordant.native import graph
 from accordant.native.build import compiler
 
@@ -72,14 +72,16 @@ def test_both_graphs_give_the_same_answers(name, monkeypatch):
 @pytest.mark.regression
 def test_a_bug_in_a_large_optional_instance_is_found():
     model = model_of(SHARED_TIMER)
-    verdict = eventual.decide(model, model.eventualities[0], 600.0).verdict
+    verdict = eventual.decide_eventually(model, model.eventualities[0], 600.0).verdict
     assert verdict.bound.endswith("1 Participant, 2 Transaction")
 
 
 @pytest.mark.regression
 def test_an_instance_over_the_limit_is_searched_in_part_and_reported():
     model = lock(LEAVES)
-    (skipped,) = eventual.decide(model, model.eventualities[0], 600.0, states=2_000).verdict.skipped
+    (skipped,) = eventual.decide_eventually(
+        model, model.eventualities[0], 600.0, states=2_000
+    ).verdict.skipped
     assert skipped.sizes == "1 Server, 3 Client"
     assert 0 < skipped.states <= 2_000
 
@@ -95,11 +97,11 @@ eventually will: forall n: Node: not n.done leads to n.done
 
 
 @pytest.mark.regression
-@pytest.mark.parametrize("checker", [eventual, possible])
+@pytest.mark.parametrize("checker", [eventual.decide_eventually, possible.decide_possible])
 def test_wherever_time_runs_out_the_verdict_is_unknown(checker, monkeypatch, tmp_path):
     model = model_of(FLAGS)
-    (claim,) = model.eventualities if checker is eventual else model.possibilities
-    whole = checker.decide(model, claim, 600.0)
+    (claim,) = model.eventualities if checker is eventual.decide_eventually else model.possibilities
+    whole = checker(model, claim, 600.0)
 
     def check(*_):
         nonlocal left
@@ -110,7 +112,7 @@ def test_wherever_time_runs_out_the_verdict_is_unknown(checker, monkeypatch, tmp
     monkeypatch.setattr(Deadline, "check", check)
     for allowed in range(100):
         left = allowed
-        result = checker.decide(model, claim, 600.0, Cache(tmp_path))
+        result = checker(model, claim, 600.0, Cache(tmp_path))
         if left >= 0:
             break
         assert result.status == "unknown"

@@ -10,16 +10,16 @@ from accordant.conformance import Monitor
 from accordant.deadline import allowance
 from accordant.errors import UsageError
 from accordant.finite.steps.successors import machine
-from accordant.modelcheck.confirm import confirmed
+from accordant.modelcheck.executions.confirming import confirmed
 from accordant.modelcheck.instances.initial_states import starts
-from accordant.modelcheck.instances.scope import Scope, Sizes
 from accordant.modelcheck.liveness.concrete.events import Events
 from accordant.modelcheck.liveness.concrete.recurrence import avoids_for_ever
 from accordant.modelcheck.liveness.concrete.runs import Environment, Happen, Run
-from accordant.modelcheck.liveness.instances import with_sets
+from accordant.modelcheck.liveness.survey import with_sets
+from accordant.modelcheck.sizes.scope import Scope, Sizes
 from accordant.pipeline.files.modules import module_of
-from accordant.pipeline.proof import stuck_runs
-from accordant.pipeline.proof.stuck_runs import StuckRuns
+from accordant.pipeline.proof.liveness import stuck_runs
+from accordant.pipeline.proof.liveness.stuck_runs import StuckRuns
 from accordant.testing.liveness.hasty import HastyRun
 from accordant_runtime.membership import make_cluster
 from accordant_runtime.schedule import Stabilization

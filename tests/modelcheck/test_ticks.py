@@ -4,15 +4,15 @@ from pathlib import Path
 
 import accordant
 import pytest
-from accordant.finite.evaluate import evaluate
+from accordant.finite.reference.evaluator import evaluate
 from accordant.model.system import Model, Ticked
 from accordant.model.term import Sort, Var
-from accordant.modelcheck.bug_search import Search
-from accordant.modelcheck.interactive import Path as Execution
-from accordant.modelcheck.interactive import small_scope
+from accordant.modelcheck.bugs.bug_search import ViolationSearch
+from accordant.modelcheck.bugs.search import NoveltySearch
+from accordant.modelcheck.executions.replaying import is_initial, replay
+from accordant.modelcheck.explore.interactive import Path as Execution
+from accordant.modelcheck.explore.interactive import small_scope
 from accordant.modelcheck.liveness import eventually, possible
-from accordant.modelcheck.novelty.search import NoveltySearch
-from accordant.modelcheck.replay import is_initial, replay
 from accordant.modelcheck.scenarios import check as scenarios
 from accordant.verdict import Impossible, Possible, Reachable, Unknown
 
@@ -154,19 +154,21 @@ def test_safety_with_timers_alone_has_a_finite_instance(tmp_path: Path) -> None:
     result = accordant.explore(spec)
     assert (result.status, [instance.states for instance in result.instances]) == ("holds", [4])
     model = alarm("safety silent: not Node.rung")
-    found = Search(model).find_violation("silent")
+    found = ViolationSearch(model).find_violation("silent")
     assert handlers(model, found) == ["on_request_set", "tick", "on_timeout_bell"]
 
 
 def test_liveness_with_timers_alone_is_decided() -> None:
     claim = "eventually rings: Node.wanted leads to Node.rung\npossible can: Node.rung"
     model = alarm(claim)
-    assert isinstance(eventually.decide(model, model.eventualities[0], 60).verdict, Possible)
-    assert isinstance(possible.decide(model, model.possibilities[0], 60).verdict, Possible)
+    assert isinstance(
+        eventually.decide_eventually(model, model.eventualities[0], 60).verdict, Possible
+    )
+    assert isinstance(possible.decide_possible(model, model.possibilities[0], 60).verdict, Possible)
     model = alarm(claim, faults="")
     for result in (
-        eventually.decide(model, model.eventualities[0], 60),
-        possible.decide(model, model.possibilities[0], 60),
+        eventually.decide_eventually(model, model.eventualities[0], 60),
+        possible.decide_possible(model, model.possibilities[0], 60),
     ):
         assert handlers(model, result.verdict) == ["on_request_set", "crash"]
 
@@ -174,7 +176,7 @@ def test_liveness_with_timers_alone_is_decided() -> None:
 def test_a_lasso_has_its_ticks() -> None:
     text = ALARM.replace("FAULTS", "never crashes").replace("rung := true", "arm bell")
     model = model_of(text + "eventually rings: Node.wanted leads to Node.rung\n")
-    verdict = eventually.decide(model, model.eventualities[0], 60).verdict
+    verdict = eventually.decide_eventually(model, model.eventualities[0], 60).verdict
     assert isinstance(verdict, Reachable)
     assert verdict.endless is not None
     assert handlers(model, verdict)[verdict.endless.again :] == ["tick", "on_timeout_bell"]
@@ -184,7 +186,7 @@ def test_a_lasso_has_its_ticks() -> None:
 @pytest.mark.ci
 def test_liveness_that_depends_on_a_clock_is_unknown() -> None:
     model = alarm("eventually late: Node.wanted leads to Node.now % 2 = 1")
-    verdict = eventually.decide(model, model.eventualities[0], 60).verdict
+    verdict = eventually.decide_eventually(model, model.eventualities[0], 60).verdict
     assert isinstance(verdict, Unknown)
     assert "it depends on a clock" in verdict.reason
 
@@ -194,4 +196,6 @@ def test_liveness_that_depends_on_a_clock_is_unknown() -> None:
 def test_a_goal_that_time_can_undo_may_come_too_late() -> None:
     claim = "eventually gets: forall c: Client: Server.holder = some c leads to c.now < c.until\n"
     model = model_of(LEASE.replace("clocks", "network reliable\nclocks") + claim)
-    assert isinstance(eventually.decide(model, model.eventualities[0], 120).verdict, Unknown)
+    assert isinstance(
+        eventually.decide_eventually(model, model.eventualities[0], 120).verdict, Unknown
+    )

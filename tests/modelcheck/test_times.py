@@ -6,8 +6,8 @@ The first line of each spec says whether its claim is true, if that is known.
 from pathlib import Path
 
 import pytest
-from accordant.modelcheck.confirm import confirmed
-from accordant.modelcheck.liveness.eventually import decide
+from accordant.modelcheck.executions.confirming import confirmed
+from accordant.modelcheck.liveness.eventually import decide_eventually as decide
 from accordant.verdict import Cause, Possible, Reachable, Unknown
 
 from tests.compiling import model_of

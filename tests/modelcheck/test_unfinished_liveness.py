@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 from accordant.deadline import Deadline, OutOfTime, limited
 from accordant.modelcheck.liveness import eventually
-from accordant.modelcheck.liveness.instances import Survey
+from accordant.modelcheck.liveness.survey.surveying import Survey
 
 from benchmarks.without import without
 from tests.command.running import run
@@ -157,7 +157,9 @@ def test_a_check_that_overruns_the_time_limit_lists_what_held(monkeypatch):
     monkeypatch.setattr("accordant.deadline.GRACE", 0.1)
     model = model_of(ECHO + EVENTUALLY)
     monkeypatch.setattr(eventually, "allowance", lambda work: Deadline(None))
-    verdict = limited(2.0, lambda: eventually.decide(model, model.eventualities[0], 60)).verdict
+    verdict = limited(
+        2.0, lambda: eventually.decide_eventually(model, model.eventualities[0], 60)
+    ).verdict
     assert [one.sizes for one in verdict.held.instances] == ["1 Node", "2 Node"]
     assert verdict.smaller == ("--size", "Node=2")
 

@@ -7,8 +7,8 @@ from itertools import count
 import pytest
 from accordant.deadline import meter
 from accordant.model.system import Model
-from accordant.modelcheck.novelty.search import NoveltySearch
-from accordant.modelcheck.replay import broken_properties, is_initial, replay
+from accordant.modelcheck.bugs.search import NoveltySearch
+from accordant.modelcheck.executions.replaying import broken_properties, is_initial, replay
 from accordant.verdict import Reachable
 
 from tests.compiling import model_of

@@ -3,9 +3,9 @@
 from functools import lru_cache
 from pathlib import Path
 
+from accordant.finite.domains.structure import Structure
 from accordant.finite.steps.priority import HandlerPriority
 from accordant.finite.steps.successors import machine
-from accordant.finite.structure import Structure
 from accordant.frontend import compile_file
 from accordant.model.system import Model
 

@@ -6,9 +6,9 @@ import sys
 
 import pytest
 from accordant.deadline import allowance
+from accordant.modelcheck.bugs.all_runs import AllRuns
+from accordant.modelcheck.bugs.search import NoveltySearch
 from accordant.modelcheck.instances.needs import claim_needs
-from accordant.modelcheck.novelty.all_runs import AllRuns
-from accordant.modelcheck.novelty.search import NoveltySearch
 from accordant.native import build
 from accordant.native.build import compiler
 
@@ -48,10 +48,10 @@ def test_its_steps_are_those_of_the_evaluator(path):
 def under_sanitizers():
     """Run all parts of the C code: searches of each style, collections, tails and all runs."""
     from accordant.model.system import Crashed
+    from accordant.modelcheck.bugs.description import Goal
+    from accordant.modelcheck.bugs.instances import Instance
+    from accordant.modelcheck.bugs.stalls import Stalls
     from accordant.modelcheck.instances.drawn import Draws
-    from accordant.modelcheck.novelty.description import Goal
-    from accordant.modelcheck.novelty.instances import Instance
-    from accordant.modelcheck.novelty.stalls import Stalls
 
     build._FLAGS += ("-fsanitize=address,undefined", "-fno-sanitize-recover=all")
     for path in (path for path in SPECS if path.stem in VARIED):

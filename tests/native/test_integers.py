@@ -10,17 +10,18 @@ from accordant.diagnostics.diagnostic import SpecError
 from accordant.diagnostics.span import Source
 from accordant.errors import UsageError
 from accordant.finite.domains.integers import OTHER, integer_range, lookup
-from accordant.finite.evaluate import evaluate
+from accordant.finite.reference.evaluator import evaluate
 from accordant.finite.runs.mutable_state import LiveState
 from accordant.finite.steps.priority import HandlerPriority
 from accordant.finite.steps.successors import machine
 from accordant.frontend import compile_file, compile_source
 from accordant.model.system import Model
 from accordant.model.term import INT, Apply, Not, Or, Quantified, Var
-from accordant.modelcheck.explicit.breadth_first import EvaluatedVisit, NativeVisit
-from accordant.modelcheck.interactive import Path as Steps
-from accordant.modelcheck.interactive import small_scope
-from accordant.modelcheck.liveness import eventually, labelled, possible
+from accordant.modelcheck.explore.breadth_first import EvaluatedVisit, NativeVisit
+from accordant.modelcheck.explore.interactive import Path as Steps
+from accordant.modelcheck.explore.interactive import small_scope
+from accordant.modelcheck.liveness import eventually, possible
+from accordant.modelcheck.liveness.graphs import labelled
 from accordant.modelcheck.scenarios import check as search
 from accordant.modelcheck.scenarios.check import decide
 from accordant.native.engine import Engine, Limits, Stop
@@ -238,9 +239,11 @@ def test_the_range_decides_no_liveness_verdict(
     monkeypatch.setattr(labelled, "_FEW", 0 if compiled else 100)
     claims = "eventually e: true leads to A.done\npossible p: A.done\n"
     model = compile_file(written(tmp_path, COUNTER.format(goal, rest) + claims)).model
-    assert type(eventually.decide(model, model.eventualities[0], 60).verdict) is leads_to
+    assert type(eventually.decide_eventually(model, model.eventualities[0], 60).verdict) is leads_to
     if not compiled:
-        assert type(possible.decide(model, model.possibilities[0], 60).verdict) is reachable
+        assert (
+            type(possible.decide_possible(model, model.possibilities[0], 60).verdict) is reachable
+        )
 
 
 @pytest.mark.parametrize(
@@ -260,7 +263,7 @@ role A single:
 possible p: A.n = 2
 """
     model = compile_file(written(tmp_path, text)).model
-    assert type(possible.decide(model, model.possibilities[0], 60).verdict) is verdict
+    assert type(possible.decide_possible(model, model.possibilities[0], 60).verdict) is verdict
 
 
 def test_a_leads_to_property_over_integers(tmp_path: Path) -> None:
@@ -276,7 +279,9 @@ eventually e: forall x: int: x in A.open leads to not x in A.open
 """
     for condition, verdict in (("> 0", Possible), ("= 1", Reachable)):
         model = compile_file(written(tmp_path, text.format(condition))).model
-        assert type(eventually.decide(model, model.eventualities[0], 60).verdict) is verdict
+        assert (
+            type(eventually.decide_eventually(model, model.eventualities[0], 60).verdict) is verdict
+        )
 
 
 @pytest.mark.ci

@@ -7,18 +7,19 @@ import accordant
 import pytest
 from accordant.deadline import Deadline, OutOfTime
 from accordant.errors import UsageError
-from accordant.finite.evaluate import evaluate
+from accordant.finite.reference.evaluator import evaluate
 from accordant.finite.steps.priority import HandlerPriority
 from accordant.finite.steps.successors import machine
 from accordant.frontend import compile_file
 from accordant.model.system import Model
 from accordant.model.term import INT
-from accordant.modelcheck.explicit.breadth_first import EvaluatedVisit, NativeVisit
-from accordant.modelcheck.explicit.exhaustive import begin
-from accordant.modelcheck.interactive import small_scope
-from accordant.modelcheck.liveness import eventually, labelled, possible
-from accordant.modelcheck.novelty.search import NoveltySearch
-from accordant.modelcheck.replay import broken_properties
+from accordant.modelcheck.bugs.search import NoveltySearch
+from accordant.modelcheck.executions.replaying import broken_properties
+from accordant.modelcheck.explore.breadth_first import EvaluatedVisit, NativeVisit
+from accordant.modelcheck.explore.exhaustive import begin
+from accordant.modelcheck.explore.interactive import small_scope
+from accordant.modelcheck.liveness import eventually, possible
+from accordant.modelcheck.liveness.graphs import labelled
 from accordant.modelcheck.scenarios import check as search
 from accordant.native.engine import Engine, Limits, Stop
 from accordant.native.roam import Roamer
@@ -231,13 +232,13 @@ def test_liveness(
     model = parsed(tmp_path, QUEUE.format(guard, rest))
     if compiled:
         monkeypatch.setattr(labelled, "_FEW", 1)
-    found = eventually.decide(model, model.eventualities[0], 60).verdict
+    found = eventually.decide_eventually(model, model.eventualities[0], 60).verdict
     if verdict is Unknown:  # no length is enough, unless the requests are bounded
         assert all(one.sizes.endswith("up to 3 requests") for one in found.instances)
     else:
         assert type(found) is verdict
     if not compiled:
-        assert type(possible.decide(model, model.possibilities[0], 60).verdict) is verdict
+        assert type(possible.decide_possible(model, model.possibilities[0], 60).verdict) is verdict
 
 
 @pytest.mark.regression
@@ -264,7 +265,7 @@ role A single:
 possible p: A.got = 2
 """
     model = parsed(tmp_path, text)
-    assert type(possible.decide(model, model.possibilities[0], 60).verdict) is verdict
+    assert type(possible.decide_possible(model, model.possibilities[0], 60).verdict) is verdict
 
 
 def test_inputs_with_unions_are_taken_one_at_a_time(tmp_path: Path) -> None:

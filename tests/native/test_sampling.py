@@ -8,9 +8,9 @@ from accordant.heuristics import ReplayError
 from accordant.model.formulas.forms import replace as replaced
 from accordant.model.system import Update
 from accordant.model.term import Equal, Quantified, conjunction, subterms
-from accordant.modelcheck.explicit.exhaustive import begin
-from accordant.modelcheck.instances.scope import Scope
+from accordant.modelcheck.explore.exhaustive import begin
 from accordant.modelcheck.liveness import eventually
+from accordant.modelcheck.sizes.scope import Scope
 from accordant.native import actions
 from accordant.native.build import compiler
 from accordant.native.engine import Engine
@@ -63,7 +63,7 @@ def test_a_graph_notices_a_step_that_is_wrong_only_in_its_later_states(monkeypat
     monkeypatch.setattr(actions.Actions, "_update", without_backlog)
     model = model_of(PARKED)
     with pytest.raises(ReplayError, match="the compiled search and the evaluator differ"):
-        eventually.decide(model, model.eventualities[0], 60.0)
+        eventually.decide_eventually(model, model.eventualities[0], 60.0)
 
 
 @pytest.mark.regression

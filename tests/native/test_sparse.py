@@ -6,8 +6,8 @@ from dataclasses import replace
 
 import pytest
 from accordant.finite.steps.priority import HandlerPriority
-from accordant.modelcheck.explicit.breadth_first import NativeVisit
-from accordant.modelcheck.instances.scope import sized_sorts
+from accordant.modelcheck.explore.breadth_first import NativeVisit
+from accordant.modelcheck.sizes.scope import sized_sorts
 from accordant.native.build import TooLarge
 from accordant.native.engine import Engine, Limits, Stop
 from accordant.native.source import write

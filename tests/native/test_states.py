@@ -9,9 +9,9 @@ from pathlib import Path
 
 import pytest
 from accordant.finite.domains.clock_taint import has_ticks
+from accordant.finite.domains.structure import Structure, Value
 from accordant.finite.steps.priority import HandlerPriority
 from accordant.finite.steps.successors import machine
-from accordant.finite.structure import Structure, Value
 from accordant.model.system import Model
 from accordant.model.term import Sort
 from accordant.native.build import TooLarge

@@ -4,9 +4,9 @@ from itertools import permutations
 
 import pytest
 from accordant.finite.domains.collections import Range
-from accordant.finite.structure import Structure
+from accordant.finite.domains.structure import Structure
 from accordant.model.term import Sort
-from accordant.modelcheck.explicit.breadth_first import NativeVisit
+from accordant.modelcheck.explore.breadth_first import NativeVisit
 from accordant.native.engine import Limits, Stop
 
 from benchmarks.sample_instance import instance

@@ -1,7 +1,7 @@
 """The native engine counts the loops inside a step or a claim as work."""
 
 import pytest
-from accordant.modelcheck.explicit.searched import searched
+from accordant.modelcheck.explore.searched import searched
 from accordant.modelcheck.instances.enumeration import growing_scopes
 from accordant.native.engine import Limits
 

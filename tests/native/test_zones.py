@@ -9,12 +9,12 @@ from accordant.finite.steps.priority import HandlerPriority
 from accordant.finite.steps.successors import machine
 from accordant.model.clocks import NANOSECONDS, Ticked
 from accordant.model.term import BOOL
-from accordant.modelcheck.bug_search import Search
-from accordant.modelcheck.explicit.exhaustive import ExploreOptions, explore
-from accordant.modelcheck.explicit.searched import searched
+from accordant.modelcheck.bugs.bug_search import ViolationSearch
+from accordant.modelcheck.bugs.search import NoveltySearch
+from accordant.modelcheck.explore.exhaustive import ExploreOptions, explore
+from accordant.modelcheck.explore.searched import searched
 from accordant.modelcheck.instances.enumeration import growing_scopes
 from accordant.modelcheck.instances.initial_states import Keys
-from accordant.modelcheck.novelty.search import NoveltySearch
 from accordant.native.engine import Limits
 
 from tests.compiling import ROOT, model_of
@@ -313,7 +313,7 @@ safety few: Node.count < 4
 @pytest.mark.ci
 def test_a_handler_that_needs_many_exact_ticks_is_seen_enabled() -> None:
     text = text_of("heartbeat", "within 50", "within 60", invariants=False)
-    search = Search(model_of(text))
+    search = ViolationSearch(model_of(text))
     name = "Monitor.on_timeout_silence"
     assert name in search.find_enabled(5)[0]
 

@@ -9,7 +9,7 @@ from functools import reduce
 
 import pytest
 from accordant.certify.writing import certify
-from accordant.pipeline.proof.claims import VerifyOptions
+from accordant.pipeline.proof.lemmas.claims import VerifyOptions
 from accordant.proofcheck import counting, subjects
 from accordant.proofcheck.certificate import (
     FORMAT,

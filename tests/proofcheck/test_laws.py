@@ -5,8 +5,8 @@ from random import Random
 
 import pytest
 from accordant.finite.domains.quorums import evaluate_condition
-from accordant.finite.evaluate import evaluate
-from accordant.finite.structure import Structure
+from accordant.finite.domains.structure import Structure
+from accordant.finite.reference.evaluator import evaluate
 from accordant.model import term as t
 from accordant.model.formulas.operations import (
     at,

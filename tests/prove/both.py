@@ -7,8 +7,8 @@ proofs must not spare it them.
 from dataclasses import replace
 
 from accordant.deadline import Deadline
-from accordant.prove.request import Resources, Stopping, Strategy
-from accordant.prove.solve import solve
+from accordant.prove.obligations.request import Resources, Stopping, Strategy
+from accordant.prove.solving.scheduling import solve
 from accordant.verdict import Proved
 
 

@@ -3,7 +3,7 @@
 import random
 from collections.abc import Iterable
 
-from accordant.finite.structure import Structure
+from accordant.finite.domains.structure import Structure
 from accordant.model.layout import RoleLayout
 from accordant.model.sorts import EnumSort, OpaqueSort, OrderedSort, RoleSort
 from accordant.model.system import Action, Model, Property

@@ -3,7 +3,7 @@
 from functools import cache
 
 from accordant.model.system import Axiom, Model
-from accordant.modelcheck.bug_search import Search, SearchOptions
+from accordant.modelcheck.bugs.bug_search import SearchOptions, ViolationSearch
 from accordant.verdict import NotReached, Reachable
 
 from tests.compiling import ROOT, model_of
@@ -23,7 +23,7 @@ def text_of(name: str) -> str:
 def shortest_execution(name: str) -> tuple[Model, Reachable | NotReached]:
     """Return the model of a flawed spec, and what the search finds against its agreement."""
     model = model_of_file(f"flawed/{name}.accord")
-    return model, Search(model, SearchOptions(seconds=120)).find_violation("agreement")
+    return model, ViolationSearch(model, SearchOptions(seconds=120)).find_violation("agreement")
 
 
 def facts_of(model: Model) -> tuple[Axiom, ...]:

@@ -3,7 +3,7 @@
 import resource
 
 import z3
-from accordant.prove.solvers.allocator import keep_memory
+from accordant.prove.light.allocator import keep_memory
 
 CONTEXTS = 20
 PAGES = 4_000

@@ -6,11 +6,11 @@ from random import Random
 
 import pytest
 from accordant.deadline import Deadline
-from accordant.finite.evaluate import evaluate
-from accordant.finite.structure import Structure
+from accordant.finite.domains.structure import Structure
+from accordant.finite.reference.evaluator import evaluate
 from accordant.model import term as t
-from accordant.prove.encoding.breakage import Breakage
 from accordant.prove.hypotheses.used_assumptions import work_of
+from accordant.prove.light.breakage import Breakage
 
 from tests.compiling import model_of
 

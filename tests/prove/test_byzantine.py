@@ -8,9 +8,9 @@ from accordant.deadline import Deadline
 from accordant.describe.counterexamples.executions import trace_text
 from accordant.frontend import compile_file
 from accordant.model.system import Model
-from accordant.modelcheck.bug_search import Search, SearchOptions
+from accordant.modelcheck.bugs.bug_search import SearchOptions, ViolationSearch
 from accordant.modelcheck.scenarios.check import decide
-from accordant.pipeline.proof.claims import VerifyOptions
+from accordant.pipeline.proof.lemmas.claims import VerifyOptions
 from accordant.prove.quorums.facts import prove_facts
 from accordant.verdict import FactProved, FactRefuted, Impossible, Reachable
 
@@ -74,7 +74,9 @@ def test_whoever_is_faulty(tmp_path: Path) -> None:
 @pytest.mark.slow
 def test_a_byzantine_node_is_found_without_a_scenario(tmp_path: Path) -> None:
     wrong = model(tmp_path, "size >= f").without_scenarios
-    found = Search(wrong, SearchOptions(seconds=600, layers=6)).find_violation("somebody_saw_it")
+    found = ViolationSearch(wrong, SearchOptions(seconds=600, layers=6)).find_violation(
+        "somebody_saw_it"
+    )
     assert isinstance(found, Reachable)
     (faulty,) = (byzantine.faulty for byzantine in wrong.byzantine)
     start = found.trace.states[0]
@@ -88,7 +90,7 @@ def test_a_byzantine_node_is_found_without_a_scenario(tmp_path: Path) -> None:
 @pytest.mark.slow
 def test_a_search_has_no_more_faulty_nodes_than_allowed(tmp_path: Path) -> None:
     right = model(tmp_path, "size > f").without_scenarios
-    search = Search(right, SearchOptions(layers=6))
+    search = ViolationSearch(right, SearchOptions(layers=6))
     assert search.violation(["somebody_saw_it"], 1.0) is None
     assert search._bounded.violation("somebody_saw_it", Deadline(None)) is None
 

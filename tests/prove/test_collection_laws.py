@@ -6,8 +6,8 @@ from random import Random
 import pytest
 from accordant.deadline import Deadline
 from accordant.finite.domains.collections import with_ranges
-from accordant.finite.evaluate import evaluate
-from accordant.finite.structure import Structure, Value
+from accordant.finite.domains.structure import Structure, Value
+from accordant.finite.reference.evaluator import evaluate
 from accordant.model.formulas.forms import instantiate, replace
 from accordant.model.formulas.operations import (
     at,
@@ -47,7 +47,7 @@ from accordant.model.term import (
 )
 from accordant.prove.encoding.collection_laws import Law, join_laws, laws_of, result
 from accordant.prove.encoding.collection_rewriting import Rewriter, less
-from accordant.prove.obligations import Transition
+from accordant.prove.obligations.generation import Transition
 from accordant.prove.solvers.prover import Prover, Theory
 from accordant.verdict import Obligation
 from msgspec import structs

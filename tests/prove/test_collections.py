@@ -6,16 +6,16 @@ from random import Random
 import pytest
 from accordant.cache import Cache
 from accordant.deadline import Deadline
-from accordant.finite.evaluate import evaluate
+from accordant.finite.reference.evaluator import evaluate
 from accordant.model.formulas.forms import instantiate, numbered, rename
 from accordant.model.system import Model
 from accordant.model.term import Apply, Symbol, Term, Var, equal, free_variables
-from accordant.modelcheck.instances.scope import uniform_scopes
+from accordant.modelcheck.sizes.scope import uniform_scopes
 from accordant.modelcheck.small_instance.bounded_search import SymbolicSearch
 from accordant.modelcheck.small_instance.instance import Instance
-from accordant.pipeline.proof.claims import VerifyOptions
-from accordant.prove.counterexample import Context, CounterexampleFinder
+from accordant.pipeline.proof.lemmas.claims import VerifyOptions
 from accordant.prove.hypotheses.used_assumptions import work_of
+from accordant.prove.obligations.counterexample import Context, CounterexampleFinder
 from accordant.verdict import Obligation, Proved
 from msgspec.structs import replace
 

@@ -1,9 +1,9 @@
 """Sums over tables of records, and over the lists in their rows."""
 
 import pytest
-from accordant.prove.counterexample import Context, CounterexampleFinder
-from accordant.prove.encoding.columns import Columns
 from accordant.prove.hypotheses.used_assumptions import work_of
+from accordant.prove.light.columns import Columns
+from accordant.prove.obligations.counterexample import Context, CounterexampleFinder
 from accordant.verdict import Obligation, Proved
 
 from tests.compiling import compile_text

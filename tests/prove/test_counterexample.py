@@ -7,8 +7,8 @@ import pytest
 from accordant.model.sorts import OpaqueSort, OrderedSort, RoleSort
 from accordant.model.system import Model
 from accordant.model.term import Sort
-from accordant.pipeline.proof.claims import VerifyOptions
-from accordant.prove.counterexample import Context, CounterexampleFinder, refutes
+from accordant.pipeline.proof.lemmas.claims import VerifyOptions
+from accordant.prove.obligations.counterexample import Context, CounterexampleFinder, refutes
 from accordant.verdict import Counterexample, Obligation, Refuted
 
 from tests.compiling import model_of

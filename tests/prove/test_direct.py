@@ -3,8 +3,8 @@
 import random
 
 import pytest
-from accordant.finite.evaluate import evaluate
-from accordant.finite.structure import Structure
+from accordant.finite.domains.structure import Structure
+from accordant.finite.reference.evaluator import evaluate
 from accordant.model.formulas import operations as ops
 from accordant.model.formulas.tags import in_range
 from accordant.model.layout import Leaf
@@ -29,7 +29,7 @@ from accordant.model.term import (
     ite,
     negation,
 )
-from accordant.prove.goals import Question
+from accordant.prove.goals.goal import Question
 from accordant.prove.solvers.direct import Direct, Reach, Tactic
 
 LIST, EPOCH = Sort("list int"), Sort("Epoch")

@@ -385,8 +385,8 @@ def random_fact(rng: random.Random, layouts: tuple[QuorumLayout, ...]) -> Term:
 
 def holds(formula: Term, nodes: range, scope: Mapping[Var, object], layouts: object) -> bool:
     """Evaluate over real sets, by the model's evaluator."""
-    from accordant.finite.evaluate import evaluate
-    from accordant.finite.structure import Structure
+    from accordant.finite.domains.structure import Structure
+    from accordant.finite.reference.evaluator import evaluate
 
     assert isinstance(layouts, dict)
     structure = Structure(

@@ -5,7 +5,7 @@ from pathlib import Path
 import accordant
 import pytest
 from accordant.frontend import compile_file
-from accordant.pipeline.proof.claims import VerifyOptions
+from accordant.pipeline.proof.lemmas.claims import VerifyOptions
 
 from tests.deciding import decide_claims
 

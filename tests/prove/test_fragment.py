@@ -9,7 +9,7 @@ from accordant.prove.encoding.fragment import (
     functions,
 )
 from accordant.prove.encoding.relational import relationalise
-from accordant.prove.obligations import obligations
+from accordant.prove.obligations.generation import obligations
 
 from tests.compiling import model_of
 from tests.finite.vocabulary import LINK, MODE, NEXT, NODE, OWNER, SEEN, STATUS, TERM, TIME, UP

@@ -7,10 +7,10 @@ from collections.abc import Sequence
 
 import pytest
 import z3
-from accordant.finite.evaluate import evaluate
+from accordant.finite.domains.structure import Structure
 from accordant.finite.fast.compiled import Program
 from accordant.finite.fast.indexes import Indexes
-from accordant.finite.structure import Structure
+from accordant.finite.reference.evaluator import evaluate
 from accordant.model.term import (
     BOOL,
     Apply,
@@ -25,14 +25,14 @@ from accordant.model.term import (
     disjunction,
     negation,
 )
+from accordant.prove.encoding.rules import Signature
 from accordant.prove.encoding.translate import Translator
-from accordant.prove.goals import Task
+from accordant.prove.goals.goal import Task
 from accordant.prove.hypotheses.used_assumptions import work_of
-from accordant.prove.obligations import Obligations, hypothesis, total_digest
+from accordant.prove.obligations.generation import Obligations, hypothesis, total_digest
 from accordant.prove.quorums.facts import prove_facts, usable
 from accordant.prove.solvers.blocking import BlockingInstantiation, TightInstantiation
 from accordant.prove.solvers.instantiation import Instantiation, Result
-from accordant.prove.solvers.rules import Signature
 
 from tests.compiling import compile_spec
 

@@ -7,13 +7,13 @@ from accordant.deadline import Deadline
 from accordant.finite.domains.rigid import constants, sized_carriers
 from accordant.model.system import Model
 from accordant.model.term import INT
-from accordant.modelcheck.instances.assumed_constants import assumed_constants
+from accordant.modelcheck.executions.replaying import is_initial, replay, violations
+from accordant.modelcheck.instances.constant_values import assumed_constants
 from accordant.modelcheck.instances.enumeration import search_scopes
 from accordant.modelcheck.instances.random_constants import fitting
-from accordant.modelcheck.replay import is_initial, replay, violations
 from accordant.modelcheck.small_instance.bounded_search import SymbolicSearch
-from accordant.pipeline.proof.claims import VerifyOptions
-from accordant.prove.counterexample import Context, CounterexampleFinder, refutes
+from accordant.pipeline.proof.lemmas.claims import VerifyOptions
+from accordant.prove.obligations.counterexample import Context, CounterexampleFinder, refutes
 from accordant.verdict import Obligation, Reachable, Refuted, Report, Step
 
 from tests.compiling import model_of

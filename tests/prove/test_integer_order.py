@@ -5,7 +5,7 @@ from collections.abc import Sequence
 from random import Random
 
 import pytest
-from accordant.finite.evaluate import carrier, evaluate
+from accordant.finite.reference.evaluator import carrier, evaluate
 from accordant.model.formulas.forms import members
 from accordant.model.term import (
     INT,
@@ -22,7 +22,7 @@ from accordant.model.term import (
     negation,
 )
 from accordant.prove.encoding.integer_order import IntegerOrder
-from accordant.prove.obligations import hypothesis, normal_form
+from accordant.prove.obligations.generation import hypothesis, normal_form
 from accordant.prove.solvers.instantiation import WORK, Instantiation
 
 from tests.finite import integer_vocabulary

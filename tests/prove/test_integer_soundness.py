@@ -12,19 +12,19 @@ from random import Random
 import pytest
 from accordant.deadline import Deadline
 from accordant.finite.domains.integers import inputs
+from accordant.finite.domains.structure import Structure
 from accordant.finite.steps.successors import (
     initial_structure,
     machine,
     rigid_structure,
     sized_carriers,
 )
-from accordant.finite.structure import Structure
 from accordant.model.system import Model
-from accordant.modelcheck.instances.scope import uniform_scopes
-from accordant.modelcheck.replay import broken_properties
+from accordant.modelcheck.executions.replaying import broken_properties
+from accordant.modelcheck.sizes.scope import uniform_scopes
 from accordant.modelcheck.small_instance.bounded_search import SymbolicSearch
-from accordant.prove.counterexample import Context, CounterexampleFinder
 from accordant.prove.hypotheses.used_assumptions import work_of
+from accordant.prove.obligations.counterexample import Context, CounterexampleFinder
 from accordant.verdict import Proved
 from msgspec import structs
 

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 from accordant.cache import Cache
 from accordant.model.system import Model
-from accordant.pipeline.proof.claims import VerifyOptions
+from accordant.pipeline.proof.lemmas.claims import VerifyOptions
 from accordant.prove.encoding.fragment import alternation_cycles
 from accordant.prove.hypotheses.used_assumptions import work_of
 from accordant.prove.solvers.prover import Effort

@@ -10,13 +10,13 @@ from accordant.cache import Cache, RunCache
 from accordant.deadline import Deadline, spend
 from accordant.pipeline.proof.stages.of_spec import prove_without_inference
 from accordant.prove.hypotheses.used_assumptions import work_of
+from accordant.prove.light import light_solver
+from accordant.prove.obligations.request import Resources, Strategy
 from accordant.prove.options import VerifyOptions
-from accordant.prove.request import Resources, Strategy
-from accordant.prove.solve import solve
-from accordant.prove.solvers import light_solver
 from accordant.prove.solvers.attempts import LARGE, MEDIUM
 from accordant.prove.solvers.engines import Engines, Outcome
 from accordant.prove.solvers.prover import Prover, Theory
+from accordant.prove.solving.scheduling import solve
 from accordant.verdict import Proved
 
 from tests.compiling import compile_text, model_of

@@ -5,8 +5,8 @@ from random import Random
 import pytest
 from accordant.deadline import Deadline
 from accordant.finite.domains.collections import with_ranges
-from accordant.finite.evaluate import evaluate
-from accordant.finite.structure import Structure
+from accordant.finite.domains.structure import Structure
+from accordant.finite.reference.evaluator import evaluate
 from accordant.model.formulas.forms import replace
 from accordant.model.layout import Leaf, Product
 from accordant.model.sorts import IntegerSort, MapSort
@@ -30,9 +30,9 @@ from accordant.model.term import (
     Var,
     arithmetic,
 )
-from accordant.prove.encoding.light_encoding import LightEncoding
 from accordant.prove.hypotheses.used_assumptions import work_of
-from accordant.prove.solvers.light_solver import LightSolver
+from accordant.prove.light.light_encoding import LightEncoding
+from accordant.prove.light.light_solver import LightSolver
 from msgspec import structs
 
 from tests.compiling import model_of

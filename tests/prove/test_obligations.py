@@ -4,7 +4,7 @@ import random
 
 import pytest
 from accordant.diagnostics import Source, Span
-from accordant.finite.evaluate import assignments, evaluate
+from accordant.finite.reference.evaluator import assignments, evaluate
 from accordant.model.formulas.forms import members
 from accordant.model.system import Model, Property
 from accordant.model.term import (
@@ -19,7 +19,7 @@ from accordant.model.term import (
     free_variables,
 )
 from accordant.prove.encoding.relational import relationalise
-from accordant.prove.obligations import Obligations, Transition, digest, obligations
+from accordant.prove.obligations.generation import Obligations, Transition, digest, obligations
 from accordant.verdict import Obligation
 from msgspec import structs
 

@@ -5,9 +5,9 @@ import pytest
 from accordant.deadline import Deadline
 from accordant.prove.hypotheses.parts import Parts
 from accordant.prove.hypotheses.used_assumptions import work_of
+from accordant.prove.obligations.theory import Theory
 from accordant.prove.solvers.engines import Engines
 from accordant.prove.solvers.prover import Prover
-from accordant.prove.theory import Theory
 
 from benchmarks.operations import variables
 from tests.command.running import run as command

@@ -12,14 +12,14 @@ from accordant.finite.steps.successors import machine
 from accordant.frontend import abstracted
 from accordant.lower.payloads import abstract
 from accordant.model.term import INT
-from accordant.modelcheck.bug_search import Search
-from accordant.pipeline.proof.claims import VerifyOptions, try_claims
+from accordant.modelcheck.bugs.bug_search import ViolationSearch
+from accordant.pipeline.proof.lemmas.claims import VerifyOptions, try_claims
 from accordant.pipeline.proof.stages.of_spec import prove_without_inference
 from accordant.proofcheck.certificate import Refused, parse
 from accordant.proofcheck.check import Options
 from accordant.proofcheck.whole import check_certificate
 from accordant.prove.hypotheses.used_assumptions import work_of
-from accordant.prove.observer import NOBODY
+from accordant.prove.obligations.observer import NOBODY
 from accordant.prove.solvers.engines import Engines
 from accordant.prove.vacuity import remembered, vacuity_of_part
 from msgspec.structs import replace
@@ -363,7 +363,7 @@ def test_dead_handlers_are_sought_with_the_real_payload_by_z3_alone(monkeypatch)
     one = compile_text(relay("Bit", "seen: bool", "seen := seen").replace("safety", added))
     monkeypatch.setattr(Engines, "run", recorded)
     work, names = work_of(one.model, ()), {"valid", "carried"}
-    assert vacuity_of_part(work, Search(one.model), names, 600, effort="z3 only") == ()
+    assert vacuity_of_part(work, ViolationSearch(one.model), names, 600, effort="z3 only") == ()
     assert attempts
     assert not any(attempt.is_model_based for attempt in attempts)
 
@@ -377,6 +377,6 @@ def test_a_dead_handler_is_an_error_when_one_property_is_selected():
 
 @pytest.mark.ci
 def test_a_random_execution_shows_that_a_liveness_claim_is_not_vacuous(monkeypatch):
-    monkeypatch.setattr(Search, "find_violation", None)
+    monkeypatch.setattr(ViolationSearch, "find_violation", None)
     _, report = verified(LIVE.format("v in N.got"), vacuity=False)
     assert report.eventualities[0].status == "proved"

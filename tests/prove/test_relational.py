@@ -3,7 +3,7 @@
 import random
 
 import pytest
-from accordant.finite.evaluate import assignments, evaluate
+from accordant.finite.reference.evaluator import assignments, evaluate
 from accordant.model.sorts import EnumSort
 from accordant.model.system import Action, Crashed, Update
 from accordant.model.term import (

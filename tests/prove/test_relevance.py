@@ -2,8 +2,8 @@
 
 import pytest
 from accordant.model.term import symbols_of
-from accordant.prove.hypotheses.relevance import Relevance
-from accordant.prove.solvers.light_solver import LightSolver
+from accordant.prove.light.light_solver import LightSolver
+from accordant.prove.light.relevance import Relevance
 
 from tests.compiling import model_of
 
@@ -59,7 +59,7 @@ def test_no_formula_outlasts_its_query(monkeypatch):
     assert status(["p", "(or q (not p))"], steps=1) == "unknown"
     assert status(["(not p)"]) == "sat"
     with monkeypatch.context() as patch:
-        patch.setattr("accordant.prove.solvers.light_solver.spend", lambda work: 1 / 0)
+        patch.setattr("accordant.prove.light.light_solver.spend", lambda work: 1 / 0)
         with pytest.raises(ZeroDivisionError):
             status(["p"])
     assert status(["(not p)"]) == "sat"

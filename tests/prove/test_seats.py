@@ -1,7 +1,7 @@
 """A concert that is never oversold: by a fact that says that there is a quorum, and without one."""
 
 import pytest
-from accordant.pipeline.proof.claims import VerifyOptions
+from accordant.pipeline.proof.lemmas.claims import VerifyOptions
 
 from tests.compiling import ROOT
 from tests.deciding import decide_claims

@@ -3,7 +3,7 @@
 import pytest
 from accordant.diagnostics import Code, SpecError
 from accordant.model.term import is_larger
-from accordant.pipeline.proof.claims import VerifyOptions
+from accordant.pipeline.proof.lemmas.claims import VerifyOptions
 from accordant.verdict import Reachable
 
 from tests.compiling import model_of

@@ -11,10 +11,10 @@ import pytest
 from accordant.cache import Cache
 from accordant.model.system import Model
 from accordant.prove.encoding.relational import relationalise
-from accordant.prove.obligations import Obligations, obligations
-from accordant.prove.request import Resources, Stopping, Strategy
-from accordant.prove.solve import NOT_ASKED, Answer, Failed
-from accordant.prove.solve import solve as solve_with_light
+from accordant.prove.obligations.generation import Obligations, obligations
+from accordant.prove.obligations.request import Resources, Stopping, Strategy
+from accordant.prove.solving.scheduling import NOT_ASKED, Answer, Failed
+from accordant.prove.solving.scheduling import solve as solve_with_light
 from accordant.verdict import Cause, Proved, Unknown
 
 from tests.compiling import ROOT, model_of
@@ -224,8 +224,8 @@ def test_the_solver_is_not_loaded_for_a_cached_run(tmp_path: Path) -> None:
         "from pathlib import Path\n"
         "from accordant.cache import Cache\n"
         "from accordant.prove.quorums.facts import prove_facts\n"
-        "from accordant.prove.request import Strategy, Resources\n"
-        "from accordant.prove.solve import solve\n"
+        "from accordant.prove.obligations.request import Strategy, Resources\n"
+        "from accordant.prove.solving.scheduling import solve\n"
         "from tests.prove.test_solve import work_of_file, model_of_file\n"
         "cache = Cache(Path(sys.argv[1]))\n"
         "prove_facts(model_of_file('two_phase_commit.accord'), cache)\n"

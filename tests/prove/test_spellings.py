@@ -6,9 +6,9 @@ import accordant
 import pytest
 from accordant.deadline import Deadline
 from accordant.prove.hypotheses.used_assumptions import work_of
+from accordant.prove.obligations.theory import Theory
 from accordant.prove.solvers.attempts import MEDIUM, NORMAL, Attempt
 from accordant.prove.solvers.engines import Engines
-from accordant.prove.theory import Theory
 
 from tests.compiling import compile_text
 

@@ -5,12 +5,12 @@ import pytest
 from accordant.cache import Cache
 from accordant.describe.proofs.failure import failure_of
 from accordant.describe.proofs.news import in_words
-from accordant.pipeline.proof import induction
-from accordant.pipeline.proof.claims import VerifyOptions
+from accordant.pipeline.proof.lemmas.claims import VerifyOptions
+from accordant.pipeline.proof.obligations import induction
 from accordant.prove.hypotheses.used_assumptions import work_of
-from accordant.prove.observer import Observer
-from accordant.prove.request import Resources
-from accordant.prove.solve import Answer, solve
+from accordant.prove.obligations.observer import Observer
+from accordant.prove.obligations.request import Resources
+from accordant.prove.solving.scheduling import Answer, solve
 from accordant.prove.splitting import Splitter
 from accordant.verdict import Cause, OpenPart, Proved, Unknown
 

@@ -5,8 +5,8 @@ from itertools import product
 from random import Random
 
 import pytest
-from accordant.finite.evaluate import assignments, carrier, evaluate
-from accordant.finite.structure import Row, Structure, Value
+from accordant.finite.domains.structure import Row, Structure, Value
+from accordant.finite.reference.evaluator import assignments, carrier, evaluate
 from accordant.model.formulas.forms import members
 from accordant.model.term import (
     INT,
@@ -25,9 +25,9 @@ from accordant.model.term import (
     free_variables,
     subterms,
 )
-from accordant.prove.encoding.sum_lemmas import Depth, sum_lemmas
+from accordant.prove.encoding.sum_laws import Depth, sum_lemmas
 from accordant.prove.encoding.sums import abstracted, outermost_sums
-from accordant.prove.obligations import normal_form
+from accordant.prove.obligations.generation import normal_form
 
 from tests.finite import integer_vocabulary
 from tests.finite.integer_vocabulary import AMOUNT, COUNT, MODEL, STOCK, IntegerTerms

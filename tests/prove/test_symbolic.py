@@ -4,11 +4,11 @@ from random import Random
 
 import pytest
 from accordant.deadline import Deadline
-from accordant.finite.evaluate import evaluate
+from accordant.finite.reference.evaluator import evaluate
 from accordant.model.formulas.forms import numbered, rename
 from accordant.model.system import Update
 from accordant.model.term import FALSE, INT, ZERO, Number, Var, forall
-from accordant.modelcheck.instances.scope import uniform_scopes
+from accordant.modelcheck.sizes.scope import uniform_scopes
 from accordant.modelcheck.small_instance.instance import Instance
 from msgspec.structs import replace
 

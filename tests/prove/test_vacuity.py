@@ -8,8 +8,8 @@ import pytest
 from accordant import deadline
 from accordant.model.system import Axiom
 from accordant.model.term import FALSE
-from accordant.modelcheck.bug_search import Search, SearchOptions
-from accordant.modelcheck.novelty.search import NoveltySearch
+from accordant.modelcheck.bugs.bug_search import SearchOptions, ViolationSearch
+from accordant.modelcheck.bugs.search import NoveltySearch
 from accordant.prove import vacuity
 from accordant.prove.vacuity import Evidence, findings
 from msgspec.structs import replace
@@ -23,7 +23,7 @@ PATIENT = SearchOptions(seconds=60)
 def test_sound_specs_have_no_findings() -> None:
     for name in ("paxos.accord", "two_phase_commit.accord"):
         model = model_of_file(name)
-        assert findings(model, Search(model, PATIENT), seconds=60) == ()
+        assert findings(model, ViolationSearch(model, PATIENT), seconds=60) == ()
 
 
 def vacuous() -> str:
@@ -36,7 +36,7 @@ def vacuous() -> str:
 @pytest.mark.slow
 def test_an_action_that_never_happens_is_a_note() -> None:
     model = model_of(vacuous())
-    search = Search(model, SearchOptions(seconds=60, layers=6))
+    search = ViolationSearch(model, SearchOptions(seconds=60, layers=6))
     (finding,) = findings(model, search, seconds=60)
     assert (finding.severity, finding.kind) == ("note", "unseen_action")
     assert finding.name == "Coordinator.on_inquire"
@@ -47,7 +47,7 @@ def test_an_action_that_never_happens_is_a_note() -> None:
 @pytest.mark.slow
 def test_with_a_proof_it_is_an_error() -> None:
     model = model_of(vacuous())
-    search = Search(model, SearchOptions(seconds=60, layers=4))
+    search = ViolationSearch(model, SearchOptions(seconds=60, layers=4))
     evidence = Evidence(dead=frozenset(["Coordinator.on_inquire"]))
     (finding,) = findings(model, search, evidence, seconds=60)
     assert (finding.severity, finding.kind) == ("error", "dead_action")
@@ -56,16 +56,16 @@ def test_with_a_proof_it_is_an_error() -> None:
 def test_a_proof_about_an_action_that_was_seen_is_not_believed() -> None:
     model = model_of_file("two_phase_commit.accord")
     evidence = Evidence(dead=frozenset(["Coordinator.on_inquire"]))
-    assert findings(model, Search(model, PATIENT), evidence, seconds=60) == ()
+    assert findings(model, ViolationSearch(model, PATIENT), evidence, seconds=60) == ()
 
 
 def test_inconsistent_axioms() -> None:
     model = model_of_file("two_phase_commit.accord")
     evidence = Evidence(inconsistent=True)
-    (finding,) = findings(model, Search(model, PATIENT), evidence)
+    (finding,) = findings(model, ViolationSearch(model, PATIENT), evidence)
     assert (finding.severity, finding.kind) == ("error", "inconsistent")
     hopeless = replace(model, axioms=(*model.axioms, Axiom("no", FALSE, "fact")))
-    kinds = [f.kind for f in findings(hopeless, Search(hopeless, PATIENT), seconds=60)]
+    kinds = [f.kind for f in findings(hopeless, ViolationSearch(hopeless, PATIENT), seconds=60)]
     assert kinds[0] == "no_initial_state"
 
 
@@ -73,14 +73,14 @@ def test_inconsistent_axioms() -> None:
 def test_thresholds_that_no_small_number_meets() -> None:
     text = text_of("paxos.accord").replace("2 * size > total", "size >= 9")
     model = model_of(text)
-    (finding,) = findings(model, Search(model, PATIENT))
+    (finding,) = findings(model, ViolationSearch(model, PATIENT))
     assert (finding.severity, finding.kind) == ("note", "inconsistent")
 
 
 def test_redundant_invariants_are_handed_through() -> None:
     model = model_of_file("two_phase_commit.accord")
     evidence = Evidence(redundant=frozenset(["open_is_undecided"]))
-    (finding,) = findings(model, Search(model, PATIENT), evidence, seconds=60)
+    (finding,) = findings(model, ViolationSearch(model, PATIENT), evidence, seconds=60)
     assert (finding.severity, finding.kind) == ("note", "redundant")
     assert finding.span is not None
 

@@ -5,17 +5,17 @@ from itertools import combinations
 import pytest
 from accordant.conformance import Monitor
 from accordant.finite.domains.listed_quorums import listed
-from accordant.finite.evaluate import evaluate
+from accordant.finite.domains.structure import Structure
+from accordant.finite.reference.evaluator import evaluate
 from accordant.finite.steps.successors import (
     initial_structure,
     machine,
     rigid_structure,
     sized_carriers,
 )
-from accordant.finite.structure import Structure
 from accordant.model.system import Model
-from accordant.pipeline.proof.claims import VerifyOptions
-from accordant.prove.counterexample import Context, CounterexampleFinder
+from accordant.pipeline.proof.lemmas.claims import VerifyOptions
+from accordant.prove.obligations.counterexample import Context, CounterexampleFinder
 from accordant.prove.quorums.facts import prove_facts
 from accordant.verdict import Cause, FactProved, FactRefuted, FactResult, Obligation, Unknown
 from accordant_runtime.membership import make_cluster

@@ -6,10 +6,10 @@ from pathlib import Path
 import pytest
 from accordant.cache import Cache
 from accordant.deadline import OutOfTime
-from accordant.pipeline.proof.claims import VerifyOptions
-from accordant.prove.obligations import Obligations
-from accordant.prove.solve import Answer
-from accordant.prove.solve import solve as solve_
+from accordant.pipeline.proof.lemmas.claims import VerifyOptions
+from accordant.prove.obligations.generation import Obligations
+from accordant.prove.solving.scheduling import Answer
+from accordant.prove.solving.scheduling import solve as solve_
 from accordant.verdict import (
     FactProved,
     FactRefuted,
@@ -139,7 +139,7 @@ def _with_cores_of_everything(monkeypatch: pytest.MonkeyPatch, text: str) -> Rep
             for answer in solve_(work, **options)  # type: ignore[arg-type]  # as they come
         ]
 
-    monkeypatch.setattr("accordant.pipeline.proof.induction.solve", solve)
+    monkeypatch.setattr("accordant.pipeline.proof.obligations.induction.solve", solve)
     return report_on(text)
 
 
@@ -396,7 +396,7 @@ def test_a_phase_that_overruns_the_limit_loses_no_answered_obligation(monkeypatc
     def overrun(*_):
         raise OutOfTime
 
-    monkeypatch.setattr("accordant.pipeline.proof.induction.Induction._derive", overrun)
+    monkeypatch.setattr("accordant.pipeline.proof.obligations.induction.Induction._derive", overrun)
     report = report_on(
         (Path(__file__).parents[1] / "features/clocks/specs/lease.accord").read_text()
     )

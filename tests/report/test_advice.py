@@ -6,7 +6,7 @@ import accordant
 import pytest
 from accordant.frontend import compile_file
 from accordant.inference.find import Found
-from accordant.pipeline.proof import unfinished
+from accordant.pipeline.proof.lemmas import unfinished_report as unfinished
 from accordant.pipeline.proof.stages import inference, of_infer
 from accordant.prove.lemmas.declaration import Declaration
 

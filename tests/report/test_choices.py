@@ -2,7 +2,7 @@
 
 import pytest
 from accordant.describe.counterexamples.executions import describe_steps
-from accordant.modelcheck.bug_search import Search
+from accordant.modelcheck.bugs.bug_search import ViolationSearch
 
 from tests.compiling import model_of
 
@@ -33,6 +33,6 @@ safety unfinished: not Node.done
 )
 def test_a_choice_in_a_branch_that_is_not_taken_is_left_out(statement, shown):
     model = model_of(SPEC.format(statement))
-    first, second = describe_steps(model, Search(model).find_violation("unfinished").trace)
+    first, second = describe_steps(model, ViolationSearch(model).find_violation("unfinished").trace)
     assert first.choices == ()
     assert [choice.partition(" = ")[0] for choice in second.choices] == [shown]

@@ -15,7 +15,7 @@ from urllib.parse import urlsplit
 
 import pytest
 from accordant.command.step_web import Explorer, Request
-from accordant.pipeline.calls import Call
+from accordant.pipeline.context.calls import Call
 from accordant.pipeline.stepping import Stepper
 
 from tests.command.running import ROOT, run

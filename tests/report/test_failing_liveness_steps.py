@@ -7,8 +7,8 @@ from accordant.deadline import OutOfTime
 from accordant.describe.proofs.liveness_advice import unshown_progress
 from accordant.diagnostics import Source
 from accordant.frontend import compile_source
-from accordant.pipeline.proof import liveness_proof
-from accordant.pipeline.proof.liveness_claims import Liveness
+from accordant.pipeline.proof.liveness import liveness_proof
+from accordant.pipeline.proof.liveness.liveness_claims import Liveness
 from accordant.searches import LATE, MORE_TIME
 from accordant.verdict import Cause, EventualityResult, Gap, OutlineStep, Unknown
 

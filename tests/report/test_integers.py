@@ -16,7 +16,7 @@ from accordant.document.common import Execution
 from accordant.finite.steps.successors import initial_structure, rigid_structure
 from accordant.frontend import compile_source
 from accordant.model.term import Sort
-from accordant.modelcheck.replay import replay
+from accordant.modelcheck.executions.replaying import replay
 from accordant.pipeline.files.modules import module_of
 from accordant.pipeline.simulation.schedules import schedule_of
 from accordant.report.html.document import Change

@@ -4,7 +4,7 @@ from unittest.mock import patch
 
 import accordant
 import pytest
-from accordant.modelcheck.novelty import search as novelty
+from accordant.modelcheck.bugs import search as novelty
 
 pytestmark = pytest.mark.ci
 

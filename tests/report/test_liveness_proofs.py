@@ -5,9 +5,9 @@ from accordant.deadline import Deadline
 from accordant.describe.proofs.liveness_proof import liveness_proof
 from accordant.diagnostics import Source
 from accordant.frontend import compile_source
-from accordant.pipeline.proof.liveness_proof import Tools, prove
-from accordant.prove.request import Strategy
-from accordant.prove.solve import solve
+from accordant.pipeline.proof.liveness.liveness_proof import Tools, prove
+from accordant.prove.obligations.request import Strategy
+from accordant.prove.solving.scheduling import solve
 
 SPEC = """\
 protocol Drain

@@ -12,13 +12,13 @@ from accordant.describe.counterexamples.executions import (
     trace_diagram,
     trace_text,
 )
-from accordant.finite.domains.naming import Naming, prefixes
+from accordant.finite.domains.structure import Structure, Value
+from accordant.finite.reference.naming import Naming, prefixes
 from accordant.finite.steps.successors import initial_structure, rigid_structure
-from accordant.finite.structure import Structure, Value
 from accordant.model.system import Model
 from accordant.model.term import BOOL, Sort
-from accordant.modelcheck.replay import replay
-from accordant.prove.counterexample import Context, CounterexampleFinder
+from accordant.modelcheck.executions.replaying import replay
+from accordant.prove.obligations.counterexample import Context, CounterexampleFinder
 from accordant.report.text.sequence_diagram import Event, diagram
 from accordant.verdict import Counterexample, Obligation, Reachable, Step, Trace
 

@@ -8,8 +8,8 @@ import pytest
 from accordant.cache import Cache
 from accordant.describe.proofs.failure import failure_of
 from accordant.describe.proofs.hidden_exists import hidden_exists
-from accordant.pipeline.proof.claims import VerifyOptions
 from accordant.pipeline.proof.excluding_lemma import with_excluding_lemma
+from accordant.pipeline.proof.lemmas.claims import VerifyOptions
 from accordant.pipeline.proof.stages.of_spec import prove_without_inference
 from msgspec import structs
 

@@ -15,7 +15,7 @@ from accordant.editor.verdicts import latest_verdicts, verdicts
 from accordant.frontend import compile_file
 from accordant.mcp_server.reach import reach
 from accordant.pipeline import verify as pipeline
-from accordant.pipeline.proof.claims import VerifyOptions
+from accordant.pipeline.proof.lemmas.claims import VerifyOptions
 from accordant.report import render
 from accordant.report.html.proof import next_step
 from accordant.report.text.failure import Block

@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 from accordant.conformance import Monitor
-from accordant.pipeline.proof.claims import VerifyOptions
+from accordant.pipeline.proof.lemmas.claims import VerifyOptions
 from accordant_runtime.constants import broken_assumptions, draw_constants
 from accordant_runtime.host.config import ConfigError, read_config
 from accordant_runtime.membership import ClusterError, make_cluster

@@ -7,7 +7,7 @@ import pytest
 from accordant.conformance import CheckingError, Monitor, Violation
 from accordant.conformance.abstraction import Abstraction
 from accordant.conformance.actions import followed
-from accordant.finite.runs.sweeps import swept, swept_above
+from accordant.finite.runs.swept_ghosts import swept, swept_above
 from accordant.model.term import Sort, conjuncts
 from accordant_runtime.contract import Effects, Role
 from accordant_runtime.membership import make_cluster

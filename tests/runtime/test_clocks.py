@@ -8,7 +8,7 @@ from random import Random
 
 import pytest
 from accordant.conformance import Monitor
-from accordant.modelcheck.explicit.exhaustive import ExploreOptions, explore
+from accordant.modelcheck.explore.exhaustive import ExploreOptions, explore
 from accordant.pipeline.simulation.schedules import schedule_of
 from accordant.testing.campaign import Plan, reproduce
 from accordant.testing.state_machine import protocol_machine
@@ -56,7 +56,7 @@ def test_clocks_keep_to_the_drift_and_often_reach_it():
 
 
 def test_some_clocks_run_as_slow_as_the_drift_allows_and_some_as_fast():
-    clocks = Clocks([f"n{number}" for number in range(20)], (1, 100), Random(0))
+    clocks = Clocks(module_of(LEASE), [f"n{number}" for number in range(20)], Random(0))
     before = {node: clocks.now(node) for node in clocks.readings}
     clocks.advance(1_000_000)
     gains = [clocks.now(node) - start for node, start in before.items()]

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 from accordant.conformance import Monitor
-from accordant.modelcheck.explicit.exhaustive import ExploreOptions, explore
+from accordant.modelcheck.explore.exhaustive import ExploreOptions, explore
 from accordant.pipeline.simulation.schedules import schedule_of
 from accordant.testing.campaign import Plan, reproduce
 from accordant_runtime.membership import make_cluster

@@ -5,7 +5,7 @@ from random import Random
 import accordant
 import pytest
 from accordant.conformance import Monitor
-from accordant.modelcheck.explicit.exhaustive import ExploreOptions, explore
+from accordant.modelcheck.explore.exhaustive import ExploreOptions, explore
 from accordant.pipeline.simulation.schedules import schedule_of
 from accordant_runtime.codec import CodecError
 from accordant_runtime.constants import broken_assumptions, draw_cluster

@@ -3,8 +3,8 @@
 import pytest
 from accordant.model.term import Apply, subterms
 from accordant.pipeline.proof.stages import of_upgrade
-from accordant.prove.counterexample import CounterexampleFinder
 from accordant.prove.lemmas import houdini
+from accordant.prove.obligations.counterexample import CounterexampleFinder
 from accordant.prove.options import VerifyOptions
 from accordant.upgrade import Incompatible
 

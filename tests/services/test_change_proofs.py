@@ -4,7 +4,7 @@ import pytest
 from accordant.diagnostics import SpecError
 from accordant.model.term import symbols_of
 from accordant.model.text import show_term
-from accordant.modelcheck.bug_search import Search
+from accordant.modelcheck.bugs.bug_search import ViolationSearch
 from accordant.pipeline import verify as pipeline
 from accordant.upgrade import compose, migrations
 from accordant.upgrade.gates import symbol_of
@@ -46,7 +46,7 @@ role N:
 
 
 def violation(system):
-    found = Search(system.model).find_violation(None, 120)
+    found = ViolationSearch(system.model).find_violation(None, 120)
     assert isinstance(found, Reachable)
     return found.name, [step.action.handler for step in found.trace.steps]
 

@@ -4,14 +4,14 @@ from pathlib import Path
 
 import pytest
 from accordant.deadline import Deadline
-from accordant.inference.atoms.atom import NEVER
-from accordant.inference.atoms.vocabulary import vocabulary
-from accordant.inference.derived.seeds import seeds
+from accordant.inference.atoms.all_atoms import vocabulary
+from accordant.inference.derived_seeds import seeds
+from accordant.inference.language.atom import NEVER
 from accordant.inference.printing.declare import declarations
 from accordant.inference.printing.formulas import FormulaPrinter, name_variables
 from accordant.inference.simplify import simplifications
 from accordant.model.term import INT
-from accordant.pipeline.proof.declarations import extended
+from accordant.pipeline.proof.lemmas.declarations import extended
 
 from tests.compiling import compile_text, model_of
 from tests.deciding import decide_claims

@@ -7,7 +7,7 @@ from accordant.diagnostics import SpecError
 from accordant.model.fairness import Fairness
 from accordant.model.system import Model
 from accordant.model.term import symbols_of
-from accordant.modelcheck.confirm import confirmed
+from accordant.modelcheck.executions.confirming import confirmed
 from accordant.modelcheck.liveness import eventually, possible
 from accordant.verdict import Possible, Reachable, Unknown
 
@@ -168,9 +168,9 @@ CASES = {
 def decided(model: Model, **sizes: int) -> object:
     """Return the verdict on the only liveness property of a model."""
     for claim in model.possibilities:
-        return confirmed(model, possible.decide(model, claim, 600, sizes=sizes).verdict)
+        return confirmed(model, possible.decide_possible(model, claim, 600, sizes=sizes).verdict)
     (one,) = model.eventualities
-    return confirmed(model, eventually.decide(model, one, 600, sizes=sizes).verdict)
+    return confirmed(model, eventually.decide_eventually(model, one, 600, sizes=sizes).verdict)
 
 
 def with_store(roles: str, claim: str) -> Model:

@@ -2,7 +2,7 @@
 
 import accordant
 import pytest
-from accordant.modelcheck.novelty.search import NoveltySearch
+from accordant.modelcheck.bugs.search import NoveltySearch
 from accordant.prove.solvers.engines import Engines
 
 from benchmarks.without import without

@@ -13,7 +13,7 @@ from accordant.describe.counterexamples.outcomes import needed
 from accordant.describe.counterexamples.relevant import relevant
 from accordant.frontend import compile_file
 from accordant.modelcheck.scenarios.check import decide
-from accordant.prove.counterexample import Context, CounterexampleFinder
+from accordant.prove.obligations.counterexample import Context, CounterexampleFinder
 from accordant.report.text.calls import call_text
 from accordant.verdict import Obligation
 from msgspec.structs import replace

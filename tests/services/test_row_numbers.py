@@ -237,7 +237,9 @@ def test_a_call_that_lacks_a_number_lets_no_claim_pass():
     text = ROWS.replace("add():", "add(): bool:") + "        return size(rows) < 2\n"
     text += ADDING.replace("await", "let first = await").replace("  output", "  if first: output")
     model = compiled(text + "eventually done: true leads to output Done\n").model
-    verdict = eventually.decide(model, model.eventualities[0], 10, sizes={"Id": 1}).verdict
+    verdict = eventually.decide_eventually(
+        model, model.eventualities[0], 10, sizes={"Id": 1}
+    ).verdict
     assert isinstance(verdict, Unknown)
     assert "needs another Id" in verdict.reason
 

@@ -13,7 +13,7 @@ from accordant.conformance import Monitor
 from accordant.emit import emit
 from accordant.emit.scopes import renamed
 from accordant.frontend import Compiled, compile_file
-from accordant.modelcheck.explicit.exhaustive import ExploreOptions, explore
+from accordant.modelcheck.explore.exhaustive import ExploreOptions, explore
 from accordant.pipeline.simulation.schedules import schedule_of
 from accordant.testing.campaign import Plan, attempt_for, reproduce, simulate_seed
 from accordant.testing.liveness.seeds import stabilized

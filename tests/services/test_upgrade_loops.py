@@ -5,7 +5,7 @@ from textwrap import indent
 
 import pytest
 from accordant.model.claims import assertions_of
-from accordant.modelcheck.bug_search import Search
+from accordant.modelcheck.bugs.bug_search import ViolationSearch
 from accordant.upgrade import Composed
 from accordant.verdict import Reachable
 
@@ -95,7 +95,7 @@ def test_a_loop_in_a_service_with_groups() -> None:
 def test_an_execution_shows_the_loop_that_meets_a_newer_row() -> None:
     system = composed("rolling", *tables("loop", "Marked"))
     uses = {claim.name for claim in assertions_of(system.model) if claim.span in system.row_uses}
-    found = Search(system.model).find_violation(None, 120)
+    found = ViolationSearch(system.model).find_violation(None, 120)
     assert isinstance(found, Reachable)
     assert found.name in uses
 

@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 from accordant.model.system import Requested
-from accordant.modelcheck.bug_search import Search
+from accordant.modelcheck.bugs.bug_search import ViolationSearch
 from accordant.upgrade import Composed, Mode, compose, migrations
 from accordant.verdict import Reachable
 
@@ -72,7 +72,7 @@ COLLECTING = (
 
 
 def violation(system: Composed) -> list[str]:
-    found = Search(system.model).find_violation(None, 120)
+    found = ViolationSearch(system.model).find_violation(None, 120)
     assert isinstance(found, Reachable)
     return [step.action.handler for step in found.trace.steps]
 

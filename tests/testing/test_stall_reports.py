@@ -5,8 +5,8 @@ from types import SimpleNamespace
 
 import pytest
 from accordant.deadline import OutOfTime
+from accordant.pipeline.simulation import command as pipeline
 from accordant.pipeline.simulation import play as play_pipeline
-from accordant.pipeline.simulation import simulate as pipeline
 from accordant.testing.liveness.stalls import explained
 from accordant.testing.model_based import directed
 

@@ -14,7 +14,7 @@ from accordant.editor.text import Text
 from accordant.emit import emit
 from accordant.emit.identity import spec_hash
 from accordant.frontend import compile_file
-from accordant.pipeline.proof.declarations import extended
+from accordant.pipeline.proof.lemmas.declarations import extended
 from accordant.prove.lemmas.declaration import Declaration
 from lsprotocol import types
 

@@ -4,7 +4,7 @@ import pytest
 from accordant.diagnostics import Diagnostics, Source, SpecError
 from accordant.emit.identity import spec_hash
 from accordant.model.system import Model
-from accordant.modelcheck.bug_search import Search
+from accordant.modelcheck.bugs.bug_search import ViolationSearch
 from accordant.prove.lemmas.houdini import Houdini
 from accordant.prove.options import VerifyOptions
 from accordant.syntax.format import formatted
@@ -38,7 +38,7 @@ def is_proved(system: Composed, text: str = "") -> bool:
 
 
 def violation(system: Composed) -> list[str]:
-    found = Search(system.model).find_violation(None, 60)
+    found = ViolationSearch(system.model).find_violation(None, 60)
     assert isinstance(found, Reachable)
     return [step.action.handler for step in found.trace.steps]
 

@@ -4,11 +4,11 @@ from pathlib import Path
 
 import accordant
 import pytest
-from accordant.modelcheck.code_parts import branches
-from accordant.modelcheck.influence import influence_on, variables_in
+from accordant.modelcheck.exercise.code_parts import branches
+from accordant.modelcheck.exercise.influence import influence_on, variables_in
 from accordant.modelcheck.instances.enumeration import small_instances
-from accordant.modelcheck.instances.thresholds import beyond_thresholds
-from accordant.pipeline.proof import exercised
+from accordant.modelcheck.sizes.thresholds import beyond_thresholds
+from accordant.pipeline.proof.liveness import exercised
 
 from tests.compiling import model_of
 

@@ -3,7 +3,7 @@
 import accordant
 import pytest
 from accordant.deadline import OutOfTime
-from accordant.modelcheck.liveness import instances
+from accordant.modelcheck.liveness.survey import surveying as instances
 
 pytestmark = pytest.mark.ci
 

@@ -215,7 +215,7 @@ def test_a_new_order_without_an_effect_on_the_claim_leaves_its_counterexample(tm
 def test_a_state_that_is_stuck_only_in_a_large_instance_prevents_a_pass(tmp_path, monkeypatch):
     # The rule on conditions would lead to that instance too.
     monkeypatch.setattr(
-        "accordant.pipeline.proof.exercised.exercised", lambda _, held, *a, **k: held
+        "accordant.pipeline.proof.liveness.exercised.exercised", lambda _, held, *a, **k: held
     )
     result = verified(ROWS, tmp_path, search=20)
     assert not result.ok

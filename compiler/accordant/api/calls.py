@@ -14,8 +14,8 @@ from accordant.api.process import check_limits, rare_collections
 from accordant.api.results import Progress, Result, result_of
 from accordant.document.status import UNFINISHED
 from accordant.errors import InternalError, UsageError
-from accordant.native.build import using_cores
-from accordant.pipeline.calls import Call, Extras
+from accordant.native import using_cores
+from accordant.pipeline.context import Call, Extras
 lazy from accordant.document.common import Document
 lazy from accordant.document.proofs import Verification
 lazy from accordant.document.schema import encode

@@ -45,7 +45,7 @@ from accordant.options.settings import (
     VerifySettings,
 )
 lazy from accordant.conformance.logs.files import Mapper
-lazy from accordant.pipeline.verify import verify_specs
+lazy from accordant.pipeline import verify_specs
 lazy from accordant.testing.model_based.cast import Player
 
 
@@ -135,7 +135,7 @@ def check_proof(
     `SpecError` for errors in the spec.
     """
     settings = CheckProofSettings.of(locals())
-    from accordant.pipeline.check_proof import check_proof as pipeline
+    from accordant.pipeline import run_check_proof as pipeline
 
     return cast(ProofResult, run(pipeline, path_of("certificate", certificate), settings, progress))
 
@@ -156,7 +156,7 @@ def infer(
     verifier has proved the spec's safety with them.
     """
     settings = InferSettings.of(locals())
-    from accordant.pipeline.infer import infer as pipeline
+    from accordant.pipeline import run_infer as pipeline
 
     return cast(InferResult, run(pipeline, spec, settings, progress))
 
@@ -205,7 +205,7 @@ def explore(
     give neither `time` nor `size`, it ends after 60 seconds. `memory` is in gigabytes.
     """
     settings = ExploreSettings.of(locals())
-    from accordant.pipeline.explore import explore as pipeline
+    from accordant.pipeline import run_explore as pipeline
 
     return cast(ExploreResult, run(pipeline, _spec(spec), settings, progress))
 
@@ -246,7 +246,7 @@ def build(
     does not behave as the spec says, or if an independent check contradicts the proof.
     """
     settings = BuildSettings.of(locals())
-    from accordant.pipeline.build import build as pipeline
+    from accordant.pipeline import run_build as pipeline
 
     with ExitStack() as pending:
         building = partial(pipeline, pending=pending)
@@ -272,7 +272,7 @@ def validate(
     Raises `SpecError` for errors in the spec.
     """
     settings = ValidateSettings.of(locals())
-    from accordant.pipeline.validate import validate as pipeline
+    from accordant.pipeline import run_validate as pipeline
 
     return cast(ValidateResult, run(pipeline, [_module(module)], settings, progress))
 
@@ -315,7 +315,7 @@ def simulate(
     - `play` maps roles or nodes to your own code, which runs in place of the generated code.
     """
     settings = SimulateSettings.of(locals())
-    from accordant.pipeline.simulation.simulate import simulate as pipeline
+    from accordant.pipeline.simulation import simulate as pipeline
 
     return cast(SimulateResult, run(pipeline, _module(module), settings, progress))
 
@@ -344,7 +344,7 @@ def check_trace(
     `service` has the URLs from which the final states of the services are read.
     """
     settings = TraceSettings.of(locals())
-    from accordant.pipeline.check_trace import check_trace as pipeline
+    from accordant.pipeline import run_check_trace as pipeline
 
     return cast(TraceResult, run(pipeline, path_of("directory", directory), settings, progress))
 
@@ -378,7 +378,7 @@ def check_log(
     - `search` is the number of steps that are tried for one line.
     """
     settings = LogSettings.of(locals())
-    from accordant.pipeline.check_log import check_log as pipeline
+    from accordant.pipeline import run_check_log as pipeline
 
     return cast(LogResult, run(pipeline, logs, settings, progress))
 
@@ -403,7 +403,7 @@ def check_history(
     several. `initial` is the initial value for `register`, `kv` or `mutex`, as JSON text.
     """
     settings = HistorySettings.of(locals())
-    from accordant.pipeline.check_history import check_history as pipeline
+    from accordant.pipeline import run_check_history as pipeline
 
     return cast(HistoryResult, run(pipeline, path_of("history", history), settings, progress))
 
@@ -442,7 +442,7 @@ def check_adapter(
     that makes a new one into `values`, under the type's name.
     """
     settings = AdapterSettings.of(locals())
-    from accordant.pipeline.check_adapter import check_adapter as pipeline
+    from accordant.pipeline import run_check_adapter as pipeline
 
     source = module if isinstance(module, ModuleType) else _spec(module)
     given = source, service, place, values or {}
@@ -469,7 +469,7 @@ def audit(
     `services` says where each service runs, as for `start`. An adapter needs a method `read_state`.
     """
     settings = AuditSettings.of(locals())
-    from accordant.pipeline.audit.command import audit as pipeline
+    from accordant.pipeline.audit import audit as pipeline
 
     source = spec if isinstance(spec, ModuleType) else _spec(spec)
     return cast(AuditResult, run(pipeline, (source, services), settings, progress))

@@ -17,10 +17,10 @@ from accordant.api.results import VerifyResult, result_of
 from accordant.cache.keys import program_key
 from accordant.cache.store import Store
 from accordant.diagnostics import Source
-from accordant.native.build import compiler
+from accordant.native import compiler
 from accordant.options.settings import VerifySettings
-from accordant.pipeline.calls import Extras, Warnings
-from accordant.pipeline.upgrades.earlier_specs import earlier_specs
+from accordant.pipeline.context import Extras, Warnings
+from accordant.pipeline.upgrades import earlier_specs
 lazy from accordant.document import schema
 lazy from accordant.document.common import Document
 lazy from accordant.syntax.parser import source_of

@@ -17,7 +17,7 @@ from accordant.document.status import EXIT_CODES
 from accordant.errors import UsageError
 from accordant.options.kinds import one_of
 from accordant.options.settings import MODES
-from accordant.pipeline.calls import Extras
+from accordant.pipeline.context import Extras
 from accordant.version import VERSION
 lazy from accordant.document import audit, coverage, histories, modules, proofs, runs
 lazy from accordant.document.modules import Build

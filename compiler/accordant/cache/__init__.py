@@ -5,7 +5,7 @@ core only say where to look, and are hints otherwise. The proof counts only if i
 the present question: a digest of all the data that the prover was given, and of the program.
 `keys.key_of` goes through whole structures, so nothing has to list what an answer depends on.
 
-`prove/cache_keys.py` says what a seal leaves out, and why. Only proofs are stored.
+`prove/obligations/cache_keys.py` says what a seal leaves out, and why. Only proofs are stored.
 """
 
 import json

@@ -13,7 +13,7 @@ from accordant import library
 from accordant.errors import UsageError
 from accordant.options.settings import UpgradeSettings
 lazy from accordant.cache.hints import proof_file
-lazy from accordant.pipeline.upgrades.earlier_specs import earlier_specs
+lazy from accordant.pipeline.upgrades import earlier_specs
 lazy from accordant.syntax import load
 lazy from accordant.typecheck.names.imports import imported
 

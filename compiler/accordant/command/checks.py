@@ -20,9 +20,10 @@ from accordant.deadline import budget
 from accordant.errors import UsageError
 from accordant.interrupts import INTERRUPTED, interruptible
 from accordant.options import settings
-from accordant.pipeline.calls import Call
+from accordant.pipeline.context import Call
 from accordant.report.text.plurals import plural
-lazy from accordant.pipeline.check_log import check_log, is_recording
+lazy from accordant.pipeline import is_recording
+lazy from accordant.pipeline import run_check_log as check_log
 
 
 def _run[Settings: settings.Settings](
@@ -54,7 +55,7 @@ def verify(options: Namespace) -> int:
 
 def build(options: Namespace) -> int:
     """Run `accordant build`."""
-    from accordant.pipeline.build import build
+    from accordant.pipeline import run_build as build
 
     pending = options.publisher.pending
     with output(options, "build") as shown, interruptible(), _whole_command(options):
@@ -80,21 +81,21 @@ def _printed_first() -> Iterator[None]:
 
 def validate(options: Namespace) -> int:
     """Run `accordant validate`."""
-    from accordant.pipeline.validate import validate
+    from accordant.pipeline import run_validate as validate
 
     return _run(options, "validate", validate, options.files, settings.ValidateSettings)
 
 
 def check_proof(options: Namespace) -> int:
     """Run `accordant check-proof`."""
-    from accordant.pipeline.check_proof import check_proof
+    from accordant.pipeline import run_check_proof as check_proof
 
     return _run(options, "check-proof", check_proof, options.file, settings.CheckProofSettings)
 
 
 def infer(options: Namespace) -> int:
     """Run `accordant infer`."""
-    from accordant.pipeline.infer import infer
+    from accordant.pipeline import run_infer as infer
 
     with output(options, "infer") as shown, interruptible():
         chosen = settings_of(settings.InferSettings, options)
@@ -118,7 +119,7 @@ def coverage(options: Namespace) -> int:
 
 def explore(options: Namespace) -> int:
     """Run `accordant explore`."""
-    from accordant.pipeline.explore import explore
+    from accordant.pipeline import run_explore as explore
 
     shown = None
     try:
@@ -133,7 +134,7 @@ def explore(options: Namespace) -> int:
 
 def simulate(options: Namespace) -> int:
     """Run `accordant simulate`."""
-    from accordant.pipeline.simulation.simulate import simulate
+    from accordant.pipeline.simulation import simulate
 
     with output(options, "simulate") as shown:
         play, save = _players(getattr(options, "play", ())), getattr(options, "save", True)
@@ -158,7 +159,7 @@ def _players(given: Sequence[str]) -> dict[str, str] | None:
 
 def check_trace(options: Namespace) -> int:
     """Run `accordant check-trace`, on traces or on another program's logs."""
-    from accordant.pipeline.check_trace import check_trace
+    from accordant.pipeline import run_check_trace as check_trace
 
     files, nodes = options.files, ",".join(getattr(options, "nodes", ())) or None
     names = ("map", "nodes", "constants", "logged", "optional", "unsynced", "mid_run", "search")
@@ -182,7 +183,7 @@ def check_trace(options: Namespace) -> int:
 
 def check_history(options: Namespace) -> int:
     """Run `accordant check-history`."""
-    from accordant.pipeline.check_history import check_history
+    from accordant.pipeline import run_check_history as check_history
 
     with output(options, "check-history") as shown:
         chosen = settings_of(settings.HistorySettings, options, save=getattr(options, "save", True))
@@ -192,7 +193,7 @@ def check_history(options: Namespace) -> int:
 
 def audit(options: Namespace) -> int:
     """Run `accordant audit`."""
-    from accordant.pipeline.audit.command import audit
+    from accordant.pipeline.audit import audit
 
     names = options.services[::2]
     urls = options.services[1::2]
@@ -207,7 +208,7 @@ def audit(options: Namespace) -> int:
 
 def check_adapter(options: Namespace) -> int:
     """Run `accordant check-adapter`."""
-    from accordant.pipeline.check_adapter import check_adapter
+    from accordant.pipeline import run_check_adapter as check_adapter
 
     if without_passwords(str(options.file)) != str(options.file):  # a report would quote it
         raise UsageError("the arguments are SPEC SERVICE URL, in this order")

@@ -4,7 +4,7 @@ import argparse
 
 from accordant.frontend import compile_file
 from accordant.options.kinds import sizes_of
-from accordant.pipeline.export import to_tla, write
+from accordant.pipeline import to_tla, write
 
 
 def run(options: argparse.Namespace) -> int:

@@ -8,7 +8,7 @@ from accordant.describe.proofs.verify import cycles
 from accordant.frontend import compile_file
 from accordant.model.system import Model
 from accordant.model.text import show
-lazy from accordant.prove.encoding.relational import relationalise
+lazy from accordant.prove.encoding import relationalise
 
 
 def run(options: argparse.Namespace) -> int:

@@ -16,9 +16,9 @@ from accordant.describe.counterexamples.states import Painter, added, changes
 from accordant.describe.proofs.verify import lasso_of
 from accordant.describe.stepping import beginning
 from accordant.errors import UsageError
-from accordant.modelcheck.interactive import Offer
-from accordant.pipeline.calls import Call
-from accordant.pipeline.stepping import Stepper
+from accordant.modelcheck.explore import Offer
+from accordant.pipeline import Stepper
+from accordant.pipeline.context import Call
 from accordant.report.text.plurals import plural
 lazy from accordant.command.step_web import serve
 

@@ -17,7 +17,7 @@ from accordant.describe.counterexamples.executions import shown_steps
 from accordant.describe.stepping import beginning, claims_at, drawn
 from accordant.diagnostics import SpecError
 from accordant.errors import UsageError
-from accordant.pipeline.stepping import Stepper
+from accordant.pipeline import Stepper
 from accordant.report.html.document import Document, Part, Position, Spec
 from accordant.report.html.write import html
 from accordant.verdict import Reachable, Trace

@@ -16,8 +16,7 @@ from accordant.errors import UsageError
 from accordant.frontend import compile_within
 from accordant.interrupts import interruptible
 from accordant.options.settings import LemmaSettings
-from accordant.pipeline.try_lemmas.candidates import of_argument, of_file
-from accordant.pipeline.try_lemmas.trial import try_lemmas
+from accordant.pipeline.try_lemmas import of_argument, of_file, try_lemmas
 from accordant.report.text.tried_lemmas import trial_lines
 from accordant.syntax import load
 

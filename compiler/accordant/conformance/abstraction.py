@@ -4,7 +4,8 @@ The abstraction keeps the model's state for a run, in carriers that hold the val
 occurred in the run so far. A value that comes up for the first time is put into its carrier,
 and then every symbol has its initial meaning there: the state is the one that there would be
 if the value had been in the carrier all along. Where a step may have given a ghost a meaning at
-values that had not occurred yet (`finite/runs/sweeps.py`), all steps are taken again for that. The
+values that had not occurred yet (`finite.runs.swept_ghosts`), all steps are taken again for that.
+The
 carrier of a counter has no gaps, and extends above the highest value for as many steps as a handler
 can count in one step. That of a sort of sets has those that were in messages, requests and outputs,
 as sets of rows. Integers, lists and maps are computed and need no carrier. A node's variables are
@@ -29,14 +30,10 @@ from accordant_runtime.types import Types
 
 from accordant.conformance.extents import integer_carrier, listed_quorums, spare_values
 from accordant.conformance.shared import SharedRows, initial_integers
-from accordant.finite.domains.integers import OTHER, is_keyed
-from accordant.finite.domains.quorums import quorum_number
-from accordant.finite.evaluate import carrier
-from accordant.finite.fast.counted_quorums import Met
-from accordant.finite.runs.mutable_state import LiveState
-from accordant.finite.steps.stepping import Change
-from accordant.finite.steps.successors import Machine, initial_structure, rigid_structure
-from accordant.finite.structure import Row, Structure
+from accordant.finite.domains import OTHER, Met, Row, Structure, is_keyed, quorum_number
+from accordant.finite.reference import carrier
+from accordant.finite.runs import LiveState
+from accordant.finite.steps import Change, Machine, initial_structure, rigid_structure
 from accordant.model.formulas.pending import POSITIONS
 from accordant.model.layout import (
     Flat,

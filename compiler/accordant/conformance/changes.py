@@ -16,8 +16,8 @@ from accordant_runtime.simulation.mixed import ABSENT
 
 from accordant.conformance.abstraction import Abstraction, Rows
 from accordant.conformance.touched import Touched, TouchedInside
-from accordant.finite.steps.stepping import Change
-from accordant.finite.structure import Row
+from accordant.finite.domains import Row
+from accordant.finite.steps import Change
 from accordant.model.layout import Stored, StoredLeaf, StoredMap, StoredSet
 from accordant.model.term import BOOL, Symbol
 

@@ -4,7 +4,7 @@ from collections.abc import Mapping
 
 from accordant_runtime.contract import REAL_TIME, NodeId
 
-from accordant.finite.structure import Row, Value
+from accordant.finite.domains import Row, Value
 from accordant.model.clocks import NANOSECONDS, ClockLayout
 from accordant.model.term import Symbol
 

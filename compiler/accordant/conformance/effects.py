@@ -17,8 +17,8 @@ from accordant_runtime.types import Types
 from accordant.conformance.abstraction import Abstraction, Foreign, field_values
 from accordant.conformance.actions import flat_shape
 from accordant.conformance.explain import Difference
-from accordant.finite.steps.successors import Machine
-from accordant.finite.structure import Row
+from accordant.finite.domains import Row
+from accordant.finite.steps import Machine
 from accordant.model.layout import FieldLayout
 from accordant.model.system import Action, EffectKind
 from accordant.model.term import Var

@@ -12,7 +12,7 @@ from accordant_runtime.types import Types
 from accordant.conformance.abstraction import Abstraction, Foreign, field_values
 from accordant.conformance.actions import event_shapes, picked
 from accordant.conformance.explain import few
-from accordant.finite.structure import Row
+from accordant.finite.domains import Row
 from accordant.model import system
 from accordant.model.layout import Flat, SignatureLayout
 from accordant.model.system import Action, FieldParameters, Model

@@ -11,10 +11,8 @@ from accordant_runtime.contract import NodeId
 from accordant_runtime.integers import show
 
 from accordant.conformance.abstraction import Rows
-from accordant.finite.domains.integers import is_keyed, lookup
-from accordant.finite.steps.obstacles import false_conjuncts
-from accordant.finite.steps.successors import Machine
-from accordant.finite.structure import Structure
+from accordant.finite.domains import Structure, is_keyed, lookup
+from accordant.finite.steps import Machine, false_conjuncts
 from accordant.model.system import Action, EffectKind, Model
 from accordant.model.term import BOOL, Symbol, Term, Var
 

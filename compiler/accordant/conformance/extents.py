@@ -3,9 +3,8 @@
 from collections.abc import Mapping
 from functools import lru_cache
 
-from accordant.finite.domains.integers import has_integers, integer_range
-from accordant.finite.domains.listed_quorums import listed
-from accordant.finite.steps.successors import Machine
+from accordant.finite.domains import has_integers, integer_range, listed
+from accordant.finite.steps import Machine
 from accordant.model.system import Model, QuorumLayout
 from accordant.model.term import INT, Apply, Sort, Symbol, Term, children
 

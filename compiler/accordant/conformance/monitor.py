@@ -54,11 +54,9 @@ from accordant.conformance.effects import Occurrence, StepEffects
 from accordant.conformance.events import Events, Vocabulary
 from accordant.conformance.explain import Candidate, Difference, Failure, few, node_difference
 from accordant.conformance.objects import Objects
-from accordant.finite.runs.incremental import Properties
-from accordant.finite.runs.sweeps import swept
-from accordant.finite.steps.stepping import Change
-from accordant.finite.steps.successors import Machine
-from accordant.finite.structure import Row, Structure
+from accordant.finite.domains import Row, Structure
+from accordant.finite.runs import Properties, swept
+from accordant.finite.steps import Change, Machine
 from accordant.model import system
 from accordant.model.system import Action, Model
 from accordant.model.term import TRUE, Sort, Symbol, Var

@@ -8,9 +8,9 @@ from accordant_runtime.history.operation import Operation
 from accordant_runtime.integers import show
 
 from accordant.conformance.abstraction import CheckingError
-from accordant.finite.runs.histories import Call, History, SequentialObject, Signal, signal_text
-from accordant.finite.steps.successors import Machine
-from accordant.finite.structure import Row, Structure
+from accordant.finite.domains import Row, Structure
+from accordant.finite.runs import Call, History, SequentialObject, Signal, signal_text
+from accordant.finite.steps import Machine
 from accordant.model.layout import Flat, flat_text
 from accordant.model.system import Action
 from accordant.model.term import Var

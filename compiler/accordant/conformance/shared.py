@@ -21,9 +21,8 @@ from accordant_runtime.types import (
     UnionShape,
 )
 
-from accordant.finite.domains.integers import OTHER
-from accordant.finite.fast.rows import LiveFunction, LiveRelation, Table
-from accordant.finite.structure import Row
+from accordant.finite.domains import OTHER, Row
+from accordant.finite.fast import LiveFunction, LiveRelation, Table
 from accordant.model.layout import (
     Flat,
     Product,
@@ -36,7 +35,7 @@ from accordant.model.layout import (
 )
 from accordant.model.system import Model
 from accordant.model.term import BOOL, INT, Number, Sort, Symbol, subterms
-lazy from accordant.finite.runs.mutable_state import LiveState
+lazy from accordant.finite.runs import LiveState
 
 type _Rows = dict[Symbol, dict[Row, Hashable]]
 type _Store = Callable[[Stored, Any, Row], _Rows]

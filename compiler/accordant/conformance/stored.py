@@ -16,8 +16,7 @@ from accordant_runtime.contract import Module, NodeId, Role
 
 from accordant.conformance.abstraction import Abstraction
 from accordant.conformance.audit.clauses import clauses_of
-from accordant.finite.steps.stepping import Change
-from accordant.finite.steps.successors import Machine
+from accordant.finite.steps import Change, Machine
 from accordant.model.layout import symbols_in
 from accordant.model.system import Model
 from accordant.model.term import (

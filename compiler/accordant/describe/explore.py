@@ -6,16 +6,16 @@ from accordant.describe import common
 from accordant.describe.handlers import handler_list, handler_titles
 from accordant.describe.proofs.verify import excluded_by, execution
 from accordant.document import runs as doc
-from accordant.finite.domains.integers import intervals
+from accordant.finite.domains import intervals
 from accordant.frontend import Compiled
 from accordant.model.assumptions import statements
 from accordant.model.sorts import ListSort
 from accordant.model.system import Model
 from accordant.model.term import INT
-from accordant.modelcheck.explicit.exhaustive import NO_COMPILER, Exploration, Visited
-from accordant.modelcheck.instances.handler_sizes import covering
-from accordant.modelcheck.instances.needs import meets
-from accordant.modelcheck.instances.scope import TICKS, Scope, faults, size_option
+from accordant.modelcheck.exercise import covering
+from accordant.modelcheck.explore import NO_COMPILER, Exploration, Visited
+from accordant.modelcheck.instances import meets
+from accordant.modelcheck.sizes import TICKS, Scope, faults, size_option
 from accordant.report.text.plurals import plural
 
 

@@ -7,8 +7,8 @@ from typing import Final
 from accordant.describe.counterexamples.calls import title
 from accordant.diagnostics import Span
 from accordant.model.system import Action, Model
-from accordant.modelcheck.code_parts import Branch, Outcome
-from accordant.modelcheck.handlers import handlers
+from accordant.modelcheck.executions import handlers
+from accordant.modelcheck.exercise import Branch, Outcome
 from accordant.report.text.instances import a_few
 
 _NEVER: Final = {

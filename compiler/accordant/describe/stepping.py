@@ -13,11 +13,10 @@ from accordant.describe.counterexamples.variables import written_instance
 from accordant.describe.proofs.graph import claim_text
 from accordant.describe.proofs.verify import lasso_of
 from accordant.document.common import Action, Execution
-from accordant.finite.domains.naming import Naming
-from accordant.finite.evaluate import carrier, evaluate
+from accordant.finite.reference import Naming, carrier, evaluate
 from accordant.model.system import Eventuality, Model
-from accordant.modelcheck.interactive import Path
-from accordant.modelcheck.replay import replay, violations
+from accordant.modelcheck.executions import replay, violations
+from accordant.modelcheck.explore import Path
 from accordant.report.html import document as page
 from accordant.report.html.executions import execution, handlers_of, lines_of, with_lasso
 from accordant.report.html.runs import unchecked_claims

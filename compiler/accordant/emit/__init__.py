@@ -2,8 +2,8 @@
 
 `emit` is a function from a checked protocol to the text of a module;
 accordant_runtime/contract.py says what such a module looks like and how it is driven.
-The text is formatted as it is written: nothing here runs a formatter, reads a file or a clock, or
-depends on the order of hashes.
+Nothing here reads a file or a clock, or depends on the order of hashes. ruff-api lays out the text,
+with its own copy of the formatter, so the bytes do not depend on the user's `ruff`.
 
 Read `module` first.
 """

@@ -5,8 +5,8 @@ from collections.abc import Iterator, Sequence
 from accordant.export import notation as tla
 from accordant.export.notation import Expression
 from accordant.export.terms import Plan, Scope, Translator, exists
-from accordant.finite.domains.integers import inputs
-from accordant.finite.steps.priority import event_fields, event_inputs
+from accordant.finite.domains import inputs
+from accordant.finite.steps import event_fields, event_inputs
 from accordant.model import term as t
 from accordant.model.formulas import forms
 from accordant.model.system import Action, Content, Update

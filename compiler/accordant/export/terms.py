@@ -14,8 +14,7 @@ from typing import assert_never
 from accordant.export import notation as tla
 from accordant.export.notation import Expression
 from accordant.export.vocabulary import Inexpressible, Vocabulary, identifier, number
-from accordant.finite.fast.bounds import contributes, interval
-from accordant.finite.fast.normal_form import Normalizer, support, supported
+from accordant.finite.domains import Normalizer, contributes, interval, support, supported
 from accordant.model import term as t
 from accordant.model.formulas import forms
 from accordant.model.layout import leaves

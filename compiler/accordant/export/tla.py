@@ -31,11 +31,8 @@ from accordant.export.actions import definition
 from accordant.export.notation import Expression
 from accordant.export.terms import Translator
 from accordant.export.vocabulary import HELPERS, Inexpressible, Vocabulary, identifier, number
-from accordant.finite.domains.collections import Lists
-from accordant.finite.domains.integers import intervals
-from accordant.finite.domains.rigid import constants
-from accordant.finite.steps.priority import HandlerPriority
-from accordant.finite.structure import Structure
+from accordant.finite.domains import Lists, Structure, constants, intervals
+from accordant.finite.steps import HandlerPriority
 from accordant.model import layout, sorts, thresholds
 from accordant.model.system import Model, QuorumLayout
 from accordant.model.term import INT, Sort, Symbol, Term

@@ -12,9 +12,7 @@ from typing import Any, Final, assert_never
 
 from accordant.export import notation as tla
 from accordant.export.notation import Expression
-from accordant.finite.domains.collections import computed_sorts
-from accordant.finite.operations import rank
-from accordant.finite.structure import Row, Structure
+from accordant.finite.domains import Row, Structure, computed_sorts, rank
 from accordant.model import layout
 from accordant.model.sorts import (
     EnumSort,

@@ -2,7 +2,7 @@
 
 from dataclasses import dataclass
 
-from accordant.finite.runs.sweeps import swept_above
+from accordant.finite.runs import swept_above
 from accordant.model.formulas.forms import lift_conditionals, negation_normal
 from accordant.model.system import Model
 from accordant.model.term import (

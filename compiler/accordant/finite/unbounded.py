@@ -24,18 +24,22 @@ from itertools import product
 from operator import or_
 
 from accordant.finite.active_domain import ActiveDomain, empty_before_use
-from accordant.finite.domains.collections import computed_sorts
-from accordant.finite.domains.integers import OTHER
-from accordant.finite.domains.listed_quorums import listed
-from accordant.finite.domains.naming import element_names
-from accordant.finite.domains.quorums import quorum_sets
-from accordant.finite.domains.rigid import all_sets, constants
-from accordant.finite.evaluate import carrier
-from accordant.finite.fast.counted_quorums import Met
-from accordant.finite.fast.normal_form import as_count
-from accordant.finite.runs.sweeps import holds_when_unused, sweeps, swept_above
-from accordant.finite.steps.successors import extend, machine
-from accordant.finite.structure import Row, Structure, Value
+from accordant.finite.domains import (
+    OTHER,
+    Met,
+    Row,
+    Structure,
+    Value,
+    all_sets,
+    as_count,
+    computed_sorts,
+    constants,
+    listed,
+    quorum_sets,
+)
+from accordant.finite.reference import carrier, element_names
+from accordant.finite.runs import holds_when_unused, sweeps, swept_above
+from accordant.finite.steps import extend, machine
 from accordant.model.formulas.forms import lift_conditionals, negation_normal, quantified, rebuild
 from accordant.model.layout import leaves
 from accordant.model.sorts import OpaqueSort, SetSort

@@ -8,11 +8,10 @@ from collections.abc import Iterator, Sequence
 from contextlib import suppress
 
 from accordant.deadline import Deadline, OutOfTime
-from accordant.inference.denial.clauses import clause
-from accordant.inference.lemma import Lemma
+from accordant.inference.denial import clause
+from accordant.inference.language import Lemma
 from accordant.inference.sampling import sizes
-from accordant.inference.search.cti_solver import StepSolver
-from accordant.inference.search.sparse import SparseTransition, narrowed
+from accordant.inference.search import SparseTransition, StepSolver, narrowed
 from accordant.model.formulas.forms import numbered, rename
 from accordant.model.system import Model
 from accordant.model.term import And, Implies, Quantified, Term

@@ -9,35 +9,27 @@ from dataclasses import replace
 from msgspec import structs
 
 from accordant.deadline import Deadline, OutOfTime, time_left
-from accordant.finite.steps.successors import machine
-from accordant.inference.backward.argument import has_universal_premise
-from accordant.inference.backward.policies import CompiledSamples, FewSamples, Policy
-from accordant.inference.backward.reachability import Search
-from accordant.inference.backward.walks import DeepWalks
-from accordant.inference.ledger import Claimed, Stated
-from accordant.inference.lemma import Lemma
-from accordant.inference.logs.lists import ListLog, appended_lists
-from accordant.inference.logs.shape import recognise
-from accordant.inference.logs.walks import Executions
-from accordant.inference.numeric.candidate import GUARDED, PLAIN
-from accordant.inference.numeric.frames import Samples
-from accordant.inference.numeric.houdini import Houdini
-from accordant.inference.numeric.mining import Miner
-from accordant.inference.numeric.templates import Templates
-from accordant.inference.replication.candidates import Candidate, candidates
-from accordant.inference.replication.records import Records
-from accordant.inference.replication.schema_houdini import LogSelection, situation
-from accordant.inference.sampling import sizes
-from accordant.inference.sampling.evidence import Evidence, is_finite
-from accordant.inference.sampling.walks import Walks
-from accordant.inference.search.cti import Claim
-from accordant.inference.search.loop import MINIMIZING
-from accordant.inference.selection import Selection, lemmas_of
+from accordant.finite.steps import machine
+from accordant.inference.backward import (
+    BackwardSearch,
+    CompiledSamples,
+    DeepWalks,
+    FewSamples,
+    Policy,
+    has_universal_premise,
+)
+from accordant.inference.houdini import Claimed, Selection, Stated, lemmas_of
+from accordant.inference.language import Lemma
+from accordant.inference.logs import Executions, ListLog, appended_lists, recognise
+from accordant.inference.numeric import GUARDED, PLAIN, Houdini, Miner, Samples, Templates
+from accordant.inference.replication import Candidate, LogSelection, Records, candidates, situation
+from accordant.inference.sampling import Evidence, Walks, is_finite, sizes
+from accordant.inference.search import MINIMIZING, Claim
 from accordant.inference.source import LAST_SECONDS, SCHEMA_CREDIT, Found, Source, last
 from accordant.model.system import Assertion, Property
 from accordant.model.term import symbols_of
-from accordant.prove.counterexample import Context, CounterexampleFinder
-from accordant.prove.lemmas.declaration import Declaration
+from accordant.prove.lemmas import Declaration
+from accordant.prove.obligations import Context, CounterexampleFinder
 from accordant.verdict import Counterexample, Obligation
 
 _WALKS = 200
@@ -211,7 +203,7 @@ class Backward(_OfLemmas):
                 policy = CompiledSamples(templates, walks, states, self.deadline, evidence)
             else:
                 policy = FewSamples(templates, walks, states, self.deadline)
-            search = Search(policy)
+            search = BackwardSearch(policy)
             search.start_from(problem.derived)
             own = (claim for claim in houdini.wanted if isinstance(claim, Property | Assertion))
             search.run((claim for claim in own if claim not in houdini.false), problem.progress)

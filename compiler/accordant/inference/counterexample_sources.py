@@ -8,27 +8,27 @@ from itertools import count
 from msgspec import structs
 
 from accordant.deadline import OutOfTime
-from accordant.inference.atoms.atom import Atom
-from accordant.inference.atoms.vocabulary import vocabulary
-from accordant.inference.denial.ic3 import LEVELS, DenialSearch
-from accordant.inference.lemma import Lemma
+from accordant.inference.atoms import vocabulary
+from accordant.inference.denial_search import LEVELS, DenialSearch
+from accordant.inference.language import Atom, Lemma
 from accordant.inference.lemma_cache import recall, remember
-from accordant.inference.logs.evidence import DefiningEvidence
-from accordant.inference.logs.histories import Histories
-from accordant.inference.logs.schema import Schema
-from accordant.inference.logs.shape import find_log
-from accordant.inference.sampling import sizes
-from accordant.inference.sampling.evidence import Evidence
-from accordant.inference.search.cti import Claim
-from accordant.inference.search.cti_solver import StepSolver
-from accordant.inference.search.induction import Proofs
-from accordant.inference.search.loop import MINIMIZING, Search, Stuck
-from accordant.inference.search.sparse import SparseTransition, narrowed
+from accordant.inference.logs import DefiningEvidence, Histories, Schema, find_log
+from accordant.inference.sampling import Evidence, sizes
+from accordant.inference.search import (
+    MINIMIZING,
+    Claim,
+    LemmaSearch,
+    Proofs,
+    SparseTransition,
+    StepSolver,
+    Stuck,
+    narrowed,
+)
 from accordant.inference.source import LAST_SECONDS, SCHEMA_CREDIT, Found, Source, last
 from accordant.model.system import Model, Property
-from accordant.modelcheck.bmc.transition import Transition
-from accordant.modelcheck.instances.scope import Scope
-from accordant.prove.lemmas.declaration import Declaration
+from accordant.modelcheck.circuits import Transition
+from accordant.modelcheck.sizes import Scope
+from accordant.prove.lemmas import Declaration
 from accordant.verdict import Counterexample
 
 _RESTARTS = 2
@@ -40,7 +40,7 @@ _NOT_FADING = 24
 
 class _Guided(Source):
     atoms: tuple[Atom, ...] = ()
-    search: Search | None = None
+    search: LemmaSearch | None = None
     stuck: Stuck | None = None
 
     def _evidence(self, scope: Scope, kind: Callable[..., Evidence] = Evidence) -> Evidence:
@@ -71,13 +71,13 @@ class _Guided(Source):
         return claim.name not in self.problem.samples.broken and evidence.holds(claim.formula)
 
     def _begin(
-        self, scope: Scope, evidence: Evidence, kind: Callable[..., Search] = Search
-    ) -> Search:
+        self, scope: Scope, evidence: Evidence, kind: Callable[..., LemmaSearch] = LemmaSearch
+    ) -> LemmaSearch:
         """Begin a search, without those of the spec's own invariants that a known state breaks."""
         kept = [p for p in self.model.properties if p.kind == "safety" or self._holds(evidence, p)]
         model, options = structs.replace(self.model, properties=tuple(kept)), self.options
         steps = StepSolver(
-            model, scope, self.deadline, Transition if kind is Search else SparseTransition
+            model, scope, self.deadline, Transition if kind is LemmaSearch else SparseTransition
         )
         proofs = Proofs(model, self.deadline)
         self.search = kind(steps, proofs, evidence, options.seed, self.problem.progress)
@@ -97,7 +97,7 @@ class _Guided(Source):
         """See `Source`."""
         return () if self.search is None else self.search.argument.lemmas
 
-    def _remember(self, search: Search) -> None:
+    def _remember(self, search: LemmaSearch) -> None:
         cache, name = self.options.cache, self.options.name
         if cache is not None and name:
             remember(cache, name, (c for c in search.argument.needed() if isinstance(c, Lemma)))

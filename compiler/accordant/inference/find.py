@@ -22,7 +22,7 @@ from functools import partial
 
 from accordant.deadline import OutOfTime, limited, meter, time_left
 from accordant.inference.patience import STALLED, Progress, UntilStalled
-from accordant.inference.printing.formulas import Inexpressible
+from accordant.inference.printing import Inexpressible
 from accordant.inference.sampling import sizes
 from accordant.inference.schedule import scheduled
 from accordant.inference.source import LAST_SECONDS, Source

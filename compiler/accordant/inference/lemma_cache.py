@@ -10,8 +10,7 @@ from collections.abc import Iterable, Iterator, Sequence
 import msgspec
 
 from accordant.cache import Cache
-from accordant.inference.atoms.atom import Atom
-from accordant.inference.lemma import Lemma, Part
+from accordant.inference.language import Atom, Lemma, Part
 
 type _Kept = list[list[tuple[str, tuple[int, ...], bool]]]
 """For each literal of each lemma: the digest of its atom, its variables, and its sign."""

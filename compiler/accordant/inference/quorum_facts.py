@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from itertools import combinations_with_replacement
 
 from accordant.cache import Cache
-from accordant.inference.printing.names import snake
+from accordant.inference.printing import snake
 from accordant.model.formulas.forms import Names
 from accordant.model.formulas.membership import Contains, at_least
 from accordant.model.formulas.substitute import bound_variables
@@ -31,9 +31,8 @@ from accordant.model.term import (
     negation,
     subterms,
 )
-from accordant.prove.lemmas.declaration import Declaration
-from accordant.prove.lemmas.spec_names import declared_names
-from accordant.prove.quorums.facts import prove_fact
+from accordant.prove.lemmas import Declaration, declared_names
+from accordant.prove.quorums import prove_fact
 from accordant.verdict import FactProved
 
 type _About = tuple[frozenset[Sort], int, bool]

@@ -4,15 +4,10 @@ from contextlib import suppress
 from functools import cached_property
 
 from accordant.deadline import OutOfTime, allowance
-from accordant.finite.domains.integers import has_integers
-from accordant.finite.steps.successors import machine
-from accordant.finite.structure import Structure
-from accordant.inference.numeric.candidate import PLAIN
-from accordant.inference.numeric.frames import Samples
-from accordant.inference.numeric.mining import Miner
-from accordant.inference.numeric.templates import Templates
-from accordant.inference.sampling import sizes
-from accordant.inference.sampling.walks import Walks
+from accordant.finite.domains import Structure, has_integers
+from accordant.finite.steps import machine
+from accordant.inference.numeric import PLAIN, Miner, Samples, Templates
+from accordant.inference.sampling import Walks, sizes
 from accordant.model.system import Action, Model
 from accordant.model.term import Term, symbols_of
 

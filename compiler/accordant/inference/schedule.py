@@ -8,14 +8,13 @@ from dataclasses import dataclass, replace
 from functools import partial
 
 from accordant.deadline import Deadline
-from accordant.finite.domains.integers import has_computed_values
+from accordant.finite.domains import has_computed_values
 from accordant.inference.candidate_sources import Backward, Mined, Replicated
 from accordant.inference.counterexample_sources import Bounded, General
-from accordant.inference.denial.ic3 import compares_logs, is_applicable
-from accordant.inference.logs.shape import find_log
-from accordant.inference.sampling import sizes
-from accordant.inference.sampling.evidence import is_finite
-from accordant.inference.shapes import tag_sorts
+from accordant.inference.denial_search import compares_logs, is_applicable
+from accordant.inference.language import tag_sorts
+from accordant.inference.logs import find_log
+from accordant.inference.sampling import is_finite, sizes
 from accordant.inference.simplify import Simplified, simplifications
 from accordant.inference.source import Options, Problem, Source
 from accordant.model.sorts import IntegerSort, SetSort

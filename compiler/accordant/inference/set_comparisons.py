@@ -9,7 +9,7 @@ from dataclasses import dataclass
 
 from msgspec.structs import replace
 
-from accordant.inference.numeric.linear import difference
+from accordant.inference.numeric import difference
 from accordant.model.formulas.forms import instantiate, rebuild, transform
 from accordant.model.formulas.membership import mentioned
 from accordant.model.sorts import RoleSort

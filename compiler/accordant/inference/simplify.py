@@ -16,19 +16,22 @@ from itertools import chain, count
 from msgspec.structs import replace
 
 from accordant.deadline import Deadline
-from accordant.finite.domains.collections import collection_sorts
-from accordant.finite.domains.integers import has_computed_values, has_integers
-from accordant.finite.steps.successors import machine
-from accordant.inference.lemma import Lemma
-from accordant.inference.logs.shape import find_log
-from accordant.inference.numeric.abstraction import Abstraction
-from accordant.inference.numeric.elimination import without_middles
-from accordant.inference.numeric.guards import guarded
-from accordant.inference.numeric.positions import Positions, Unreadable
-from accordant.inference.numeric.support import default_members, finitely_supported, is_guarded
-from accordant.inference.printing.implications import as_implication
-from accordant.inference.sampling import sizes
-from accordant.inference.sampling.walks import Walks
+from accordant.finite.domains import collection_sorts, has_computed_values, has_integers
+from accordant.finite.steps import machine
+from accordant.inference.language import Lemma
+from accordant.inference.logs import find_log
+from accordant.inference.numeric import (
+    Abstraction,
+    Positions,
+    Unreadable,
+    default_members,
+    finitely_supported,
+    guarded,
+    is_guarded,
+    without_middles,
+)
+from accordant.inference.printing import as_implication
+from accordant.inference.sampling import Walks, sizes
 from accordant.inference.set_comparisons import with_set_comparisons
 from accordant.model.history import with_history
 from accordant.model.slicing import Slice, weakened
@@ -36,14 +39,13 @@ from accordant.model.sorts import QuorumSort
 from accordant.model.system import Boolean, Comparison, Condition, Model, QuorumLayout
 from accordant.model.term import BOOL, INT, Sort, Symbol, Term, Var, symbols_of
 from accordant.model.text import show_condition
-from accordant.prove.encoding.sizes_as_quorums import (
+from accordant.prove.encoding import (
     implied,
     is_quorum,
     size_tests,
     with_quorum_tests,
 )
-from accordant.prove.lemmas.declaration import Declaration
-from accordant.prove.lemmas.spec_names import spec_words
+from accordant.prove.lemmas import Declaration, spec_words
 from accordant.prove.obligations import uses_sums
 
 _WALKS = 12

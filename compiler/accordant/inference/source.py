@@ -11,22 +11,26 @@ from msgspec import structs
 
 from accordant.cache import Cache
 from accordant.deadline import GRACE, Deadline, OutOfTime, time_left
-from accordant.inference.derived.seeds import as_lemmas, seeds
-from accordant.inference.ledger import Ledger
-from accordant.inference.lemma import Lemma
-from accordant.inference.logs.schema import Schema
-from accordant.inference.printing.declare import Supports, declarations
-from accordant.inference.printing.formulas import FormulaPrinter, Inexpressible
-from accordant.inference.printing.histories import history_declaration
+from accordant.inference.derived_seeds import as_lemmas, seeds
+from accordant.inference.houdini import Ledger
+from accordant.inference.language import Lemma
+from accordant.inference.logs import Schema
+from accordant.inference.printing import (
+    FormulaPrinter,
+    Inexpressible,
+    Supports,
+    declarations,
+    history_declaration,
+)
 from accordant.inference.quorum_facts import QuorumFact, missing_facts
-from accordant.inference.sampling.store import Store
-from accordant.inference.search.cti import Claim
+from accordant.inference.sampling import Store
+from accordant.inference.search import Claim
 from accordant.inference.simplify import Simplified
 from accordant.model.system import Model
 from accordant.model.term import Term, symbols_of
-from accordant.modelcheck.instances.scope import Scope
-from accordant.prove.lemmas.declaration import Declaration
-from accordant.prove.quorums.facts import prove_facts, usable
+from accordant.modelcheck.sizes import Scope
+from accordant.prove.lemmas import Declaration
+from accordant.prove.quorums import prove_facts, usable
 from accordant.verdict import TIME_RAN_OUT, Counterexample, FactProved, FactResult
 
 LAST_SECONDS = 10.0

@@ -12,8 +12,7 @@ from accordant.frontend import compile_within
 from accordant.mcp_server.reach import assumed
 from accordant.mcp_server.tools import Answer, TryLemmas
 from accordant.options.settings import LemmaSettings
-from accordant.pipeline.try_lemmas.candidates import of_argument, with_candidates
-from accordant.pipeline.try_lemmas.trial import try_lemmas
+from accordant.pipeline.try_lemmas import of_argument, try_lemmas, with_candidates
 from accordant.report.text.tried_lemmas import verdict_lines
 
 _REACH = (

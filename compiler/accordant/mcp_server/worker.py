@@ -35,7 +35,7 @@ from accordant.mcp_server.tools import Answer, SoFar, no_verdict
 from accordant.options.settings import SimulateSettings
 from accordant.report.text.verify import provisional_lines
 lazy from accordant.mcp_server import lemmas
-lazy from accordant.pipeline.simulation.simulate import simulate
+lazy from accordant.pipeline.simulation import simulate
 
 _MOST_ERRORS = 20
 

@@ -1,6 +1,12 @@
-"""Model checking of finite instances: bounded, explicit-state, liveness and scenarios.
+"""Model checking. Each folder answers one question, and uses only those before it:
 
-Read `bug_search` first: it runs the searches for a violation of safety.
+- `sizes`, `instances`: which finite instances does a check look at?
+- `executions`: is this an execution of the model, and is there a shorter one?
+- `circuits`, `small_instance`: does one step, or a few, break a claim?
+- `bugs`: does some execution violate a claim?
+- `exercise`: has a check run all of the spec's code?
+- `explore`: does every state of an instance keep the claims?
+- `liveness`, `linearizability`, `scenarios`: the other kinds of claims.
 """
 
 LIVENESS_STATES = 500_000

@@ -14,12 +14,10 @@ from dataclasses import dataclass
 
 from msgspec.structs import replace
 
-from accordant.finite.domains.integers import inputs as chosen_inputs
-from accordant.finite.domains.integers import is_keyed
-from accordant.finite.fast.normal_form import assume, equations, same_row
-from accordant.finite.fast.propagate import propagated
-from accordant.finite.steps.priority import HandlerPriority, event_fields, event_inputs
-from accordant.finite.steps.stored_collections import stored_collections
+from accordant.finite.domains import assume, equations, is_keyed, same_row
+from accordant.finite.domains import inputs as chosen_inputs
+from accordant.finite.fast import propagated
+from accordant.finite.steps import HandlerPriority, event_fields, event_inputs, stored_collections
 from accordant.model.formulas.forms import branches, instantiate, numbered, rebuild, rename
 from accordant.model.system import Action, Assertion, Content, Ticked, Update
 from accordant.model.term import (

@@ -3,15 +3,15 @@
 from collections.abc import Mapping, Sequence
 from typing import assert_never
 
-from accordant.finite.domains.collections import (
+from accordant.finite.domains import (
     Lists,
     Maps,
+    Row,
     collection_sorts,
     column_sorts,
     shape_rows,
     shape_size,
 )
-from accordant.finite.structure import Row
 from accordant.model.layout import leaves
 from accordant.model.sorts import MapSort
 from accordant.model.term import INT, Operation, Sort

@@ -8,9 +8,7 @@ latter alone, unless the variable is an input: a range of lists is too large to 
 from collections.abc import Callable, Sequence, Set
 from functools import partial
 
-from accordant.finite.domains.integers import sources
-from accordant.finite.fast.bounds import Span, interval, prefixed, spans
-from accordant.finite.fast.probes import is_key_probe
+from accordant.finite.domains import Span, interval, is_key_probe, prefixed, sources, spans
 from accordant.model.term import BOOL, INT, Symbol, Term, Var, free_variables
 from accordant.native.terms import Names, Terms
 

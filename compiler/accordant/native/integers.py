@@ -9,9 +9,7 @@ too large is refused.
 from math import prod
 from typing import cast
 
-from accordant.finite.domains.collections import Lists, Maps
-from accordant.finite.domains.integers import intervals
-from accordant.finite.fast.bounds import Span
+from accordant.finite.domains import Lists, Maps, Span, intervals
 from accordant.model.term import INT, Arithmetic, Ite, Join, Number, Operation, Sort, Sum, Term, Var
 from accordant.native.build import TooLarge
 from accordant.native.layout import Layout

@@ -16,19 +16,24 @@ from functools import cached_property
 from itertools import accumulate
 from math import prod
 
-from accordant.finite.domains.clock_taint import timed_symbols
-from accordant.finite.domains.collections import Range, computed_sorts, size_of, sorts_inside
-from accordant.finite.domains.integers import (
+from accordant.finite.domains import (
     OTHER,
+    Range,
+    Row,
+    Structure,
+    Value,
     canonical,
+    computed_sorts,
     inputs,
     is_keyed,
     lookup,
+    size_of,
+    sorts_inside,
     stored_integers,
+    timed_symbols,
     with_own_integers,
 )
-from accordant.finite.evaluate import carrier, table_rows
-from accordant.finite.structure import Row, Structure, Value
+from accordant.finite.reference import carrier, table_rows
 from accordant.model.system import Model
 from accordant.model.term import BOOL, INT, Apply, Sort, Symbol, Term, Var, children
 from accordant.native.zones import Zones

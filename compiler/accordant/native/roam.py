@@ -6,7 +6,7 @@ from collections.abc import Iterable
 from functools import cache
 from itertools import chain
 
-from accordant.finite.structure import Structure
+from accordant.finite.domains import Structure
 from accordant.model.system import Model
 from accordant.native.build import load
 from accordant.native.source import roaming_head, write_roaming

@@ -13,7 +13,7 @@ A step that needs a value which its class lacks is left out, and the instance re
 
 from collections.abc import Collection
 
-from accordant.finite.structure import Structure
+from accordant.finite.domains import Structure
 from accordant.model.system import (
     Model,
 )
@@ -21,7 +21,7 @@ from accordant.native.zone_translation import Translation
 from accordant.native.zones import Zones
 
 
-def safety_zones(
+def zones_for_safety(
     model: Model, start: Structure, claims: Collection[str] | None, ticks: int
 ) -> Zones:
     """Return the instance of `start` with some claims, or all. Raises `TooLarge`."""

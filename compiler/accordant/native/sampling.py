@@ -18,9 +18,8 @@ from random import Random
 from typing import Final
 
 from accordant.deadline import spend
-from accordant.finite.steps.priority import same_event
-from accordant.finite.steps.successors import machine
-from accordant.finite.structure import Structure
+from accordant.finite.domains import Structure
+from accordant.finite.steps import machine, same_event
 from accordant.heuristics import ReplayError
 from accordant.model.system import Action, Ticked
 from accordant.model.term import symbols_of

@@ -10,11 +10,8 @@ from importlib.resources import files
 from math import prod
 from struct import iter_unpack
 
-from accordant.finite.domains.clock_taint import has_ticks
-from accordant.finite.domains.collections import collection_sorts
-from accordant.finite.domains.integers import with_own_integers
-from accordant.finite.steps.priority import HandlerPriority
-from accordant.finite.structure import Structure
+from accordant.finite.domains import Structure, collection_sorts, has_ticks, with_own_integers
+from accordant.finite.steps import HandlerPriority
 from accordant.model.sorts import IntegerSort, MapSort
 from accordant.model.system import Forged, Model, Requested, Ticked, TimedOut
 from accordant.model.term import BOOL, INT, Sort, Symbol, Term, symbols_of

@@ -9,18 +9,22 @@ from collections.abc import Callable, Collection, Mapping, Sequence
 from functools import partial
 from itertools import pairwise
 
-from accordant.finite.domains.collections import (
+from accordant.finite.domains import (
+    OTHER,
     Lists,
     Maps,
+    Pair,
     Range,
+    Row,
+    Structure,
+    Value,
     collection_sorts,
     column_sorts,
+    lookup,
     size_of,
     sorts_inside,
+    with_own_integers,
 )
-from accordant.finite.domains.integers import lookup, with_own_integers
-from accordant.finite.domains.set_quorums import Pair
-from accordant.finite.structure import OTHER, Row, Structure, Value
 from accordant.model.layout import leaves
 from accordant.model.sorts import SetSort
 from accordant.model.system import Model

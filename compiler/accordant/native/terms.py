@@ -11,10 +11,9 @@ from collections.abc import Callable, Mapping, Sequence
 from math import inf, prod
 from typing import assert_never
 
-from accordant.finite.domains.integers import lookup
-from accordant.finite.evaluate import carrier
-from accordant.finite.fast.joins import cost_of_test
-from accordant.finite.fast.normal_form import Normalizer
+from accordant.finite.domains import Normalizer, lookup
+from accordant.finite.fast import cost_of_test
+from accordant.finite.reference import carrier
 from accordant.model.term import (
     BOOL,
     INT,

@@ -10,9 +10,8 @@ This code is not trusted: the evaluator replays each counterexample, and tests c
 from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass
 
-from accordant.finite.fast.bounds import contributes, spans
-from accordant.finite.fast.joins import Conjunct, components, parts_of
-from accordant.finite.fast.normal_form import support
+from accordant.finite.domains import contributes, spans, support
+from accordant.finite.fast import Conjunct, components, parts_of
 from accordant.model.formulas.forms import instantiate
 from accordant.model.system import Content
 from accordant.model.term import (
@@ -59,7 +58,7 @@ _UNCOUNTED = 32
 
 
 @dataclass(slots=True)
-class _Search:
+class _SolutionSearch:
     """What is left to do at one point of a search; see `Writer.solve`."""
 
     pending: list[Conjunct]
@@ -142,7 +141,7 @@ class Writer(Terms):
         pending, unbound = self._conjuncts(terms, variables, names)
         # A content needs values of the variables that it mentions, even if nothing else does.
         needed = frozenset(outputs).union(*(free_variables(c.formula) for c in contents))
-        search = _Search(pending, unbound, dict(names), needed, list(contents), ["do{"], 1)
+        search = _SolutionSearch(pending, unbound, dict(names), needed, list(contents), ["do{"], 1)
         while True:
             self._test(search)
             if self._determined(search):
@@ -178,17 +177,17 @@ class Writer(Terms):
             found[term] = Conjunct(term, free.union(*map(free_variables, named)))
         return list(found.values()), [*variables, *inner]
 
-    def bind(self, variable: Var, value: str, search: _Search) -> None:
+    def bind(self, variable: Var, value: str, search: _SolutionSearch) -> None:
         """Give a variable its value."""
         name = self.fresh()
         search.emit(f"const {c_type(variable)} {name}={value};")
         self._bound(variable, name, search)
 
-    def _bound(self, variable: Var, name: str, search: _Search) -> None:
+    def _bound(self, variable: Var, name: str, search: _SolutionSearch) -> None:
         search.names[variable] = name
         search.unbound.remove(variable)
 
-    def _define(self, search: _Search) -> None:
+    def _define(self, search: _SolutionSearch) -> None:
         """Compute the named formulas that a conjunct needs and whose variables have values."""
         for conjunct in search.pending:
             for variable in conjunct.free:
@@ -200,7 +199,7 @@ class Writer(Terms):
                     search.emit(f"const int {name}={self.formula(formula, search.names)};")
                     search.names[variable] = name
 
-    def _test(self, search: _Search) -> None:
+    def _test(self, search: _SolutionSearch) -> None:
         self._define(search)
         ready = [c for c in search.pending if c.free <= search.names.keys()]
         if ready:
@@ -208,7 +207,7 @@ class Writer(Terms):
             tests = self._tests([c.term for c in ready], search.names)
             search.emit(f"if(!({'&&'.join(tests)}))continue;")
 
-    def _determined(self, search: _Search) -> bool:
+    def _determined(self, search: _SolutionSearch) -> bool:
         """Bind an option's content once its inputs are bound. An empty option gives place 0."""
         for content in search.contents:
             inputs = free_variables(content.formula) - set(content.variables)
@@ -234,7 +233,7 @@ class Writer(Terms):
             self._bound(variable, name, search)
         return True
 
-    def _separate(self, search: _Search) -> bool:
+    def _separate(self, search: _SolutionSearch) -> bool:
         """Turn the components that have no output variable into separate existence tests."""
         groups = components(search.pending, set(search.unbound))
         apart = [g for g in groups if not search.outputs & set(g[1])]
@@ -247,10 +246,10 @@ class Writer(Terms):
             search.emit(f"if(!{test})continue;")
         return True
 
-    def _locked(self, search: _Search) -> set[Var]:
+    def _locked(self, search: _SolutionSearch) -> set[Var]:
         return {v for content in search.contents for v in content.variables}
 
-    def _assign(self, search: _Search) -> bool:
+    def _assign(self, search: _SolutionSearch) -> bool:
         """Bind a variable that has one value at most, if a conjunct says which."""
         locked, known = self._locked(search), search.names.keys()
 
@@ -297,7 +296,7 @@ class Writer(Terms):
     def _is_next(self, symbol: Symbol) -> bool:
         return symbol in self.layout.model.counters.values()
 
-    def _loop(self, search: _Search) -> None:
+    def _loop(self, search: _SolutionSearch) -> None:
         """Open the cheapest loop: over a variable's sort, or over the rows of a relation."""
         locked, known = self._locked(search), search.names.keys()
         best: tuple[float, Var | Conjunct] | None = None
@@ -331,7 +330,7 @@ class Writer(Terms):
         else:
             self._elements(best[1], search)
 
-    def _holding(self, variable: Var, search: _Search) -> list[Term]:
+    def _holding(self, variable: Var, search: _SolutionSearch) -> list[Term]:
         """Return the formulas that every solution for a variable satisfies."""
         found = [c.term for c in search.pending]
         named = {v: f for v, f in self.definitions.items() if variable in free_variables(f)}
@@ -339,7 +338,7 @@ class Writer(Terms):
             found = [self.normalizer.formula(instantiate(term, named)) for term in found]
         return [*found, *([self._relevant[variable]] if variable in self._relevant else ())]
 
-    def _cost(self, variable: Var, search: _Search) -> float:
+    def _cost(self, variable: Var, search: _SolutionSearch) -> float:
         """Return the estimated number of iterations of a loop over a variable."""
         size, known = self.layout.planned(variable.sort), search.names.keys()
         if variable.sort not in self.layout.computed:
@@ -361,7 +360,7 @@ class Writer(Terms):
             for v in conjunct.free
         )
 
-    def _elements(self, variable: Var, search: _Search) -> None:
+    def _elements(self, variable: Var, search: _SolutionSearch) -> None:
         name = self.fresh()
         size = self.layout.size(variable.sort)
         now = {*search.names, variable}
@@ -381,7 +380,7 @@ class Writer(Terms):
         self._bound(variable, name, search)
 
     def _cost_of_rows(
-        self, conjunct: Conjunct, search: _Search, locked: Collection[Var]
+        self, conjunct: Conjunct, search: _SolutionSearch, locked: Collection[Var]
     ) -> float | None:
         """Return the estimated cost of scanning the relation of a conjunct; None if it cannot."""
         term = conjunct.term
@@ -407,7 +406,7 @@ class Writer(Terms):
         cost = max(1.0, looked_at * _DENSITY) + rows / WORD
         return min(cost, _LIST) if any(t.sort in self.layout.ranged for t in targets) else cost
 
-    def _range(self, term: Apply, search: _Search, cells: Cells) -> tuple[list[int], int]:
+    def _range(self, term: Apply, search: _SolutionSearch, cells: Cells) -> tuple[list[int], int]:
         """Return the arguments that are known and vary slowest, and how many rows they leave."""
         plan = self.layout.planned_cells(term.symbol)
         order = sorted(range(len(plan.sizes)), key=lambda i: (-plan.strides[i], plan.sizes[i] == 1))
@@ -420,7 +419,7 @@ class Writer(Terms):
             rows //= cells.sizes[column]
         return fixed, rows
 
-    def _rows(self, conjunct: Conjunct, search: _Search) -> None:
+    def _rows(self, conjunct: Conjunct, search: _SolutionSearch) -> None:
         """Open a loop over the rows of a relation, and bind variables to their columns."""
         term = conjunct.term
         assert isinstance(term, Apply)

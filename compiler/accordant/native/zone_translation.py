@@ -8,11 +8,17 @@ from typing import Final, cast
 
 from msgspec.structs import replace
 
-from accordant.finite.domains.clock_taint import timed_symbols
-from accordant.finite.domains.integer_classes import IntegerClasses, Place, Slot, result_of
-from accordant.finite.domains.integers import inputs
-from accordant.finite.steps.priority import event_inputs
-from accordant.finite.structure import Row, Structure
+from accordant.finite.domains import (
+    IntegerClasses,
+    Place,
+    Row,
+    Slot,
+    Structure,
+    inputs,
+    result_of,
+    timed_symbols,
+)
+from accordant.finite.steps import event_inputs
 from accordant.model.clocks import (
     REAL_TIME,
     Ticked,

@@ -5,9 +5,7 @@ from dataclasses import dataclass
 from itertools import product
 from typing import Final, NamedTuple, cast
 
-from accordant.finite.domains.integer_classes import IntegerClasses, Place, Slot
-from accordant.finite.domains.integers import inputs
-from accordant.finite.structure import Row, Structure
+from accordant.finite.domains import IntegerClasses, Place, Row, Slot, Structure, inputs
 from accordant.model.clocks import ClockLayout, is_clock
 from accordant.model.formulas.forms import instantiate
 from accordant.model.system import (

@@ -11,7 +11,7 @@ a violation counts only once it has real times.
 from collections.abc import Mapping
 from dataclasses import dataclass
 
-from accordant.finite.structure import Structure
+from accordant.finite.domains import Structure
 from accordant.model.system import (
     Action,
     Model,

@@ -27,30 +27,35 @@ from accordant.frontend import Compiled, compile_within
 from accordant.heuristics import announcing_failures, optional
 from accordant.model.assumptions import statements
 from accordant.options.settings import BuildSettings, VerifySettings
-from accordant.pipeline.calls import Call, Extras, Warnings, worker_pool
-from accordant.pipeline.checks.validator_run import Validated, validated
-from accordant.pipeline.files.overwriting import MODULE, may_write
+from accordant.pipeline.checks import Validated, validated
+from accordant.pipeline.context import (
+    Call,
+    Extras,
+    SpecRun,
+    Warnings,
+    known_names,
+    sized_for,
+    worker_pool,
+)
+from accordant.pipeline.files import MODULE, may_write
 from accordant.pipeline.left_open import check_names, flags, late_liveness, undecided_liveness
-from accordant.pipeline.sizes import known_names, sized_for
-from accordant.pipeline.spec_run import SpecRun
-from accordant.pipeline.upgrades.plan import Plan, plan_of
-from accordant.pipeline.upgrades.records import recorded
+from accordant.pipeline.upgrades import Plan, plan_of, recorded
 from accordant.report.text import independent_checks as rechecks
 from accordant.report.text import validation as wording
 from accordant.typecheck.warnings.growth import growing
 from accordant.validation.result import Check
 from accordant.verdict import Possible, Report, Status
 lazy from accordant.describe.proofs.news import in_words
-lazy from accordant.pipeline.checks.independent_checks import Contradicted, recheck
-lazy from accordant.pipeline.files import proof_file
-lazy from accordant.pipeline.proof.finishing import hints_of
-lazy from accordant.pipeline.upgrades.modes import check_upgrade, upgrade_document
+lazy from accordant.pipeline.checks import Contradicted, recheck
+lazy from accordant.pipeline.proof import hints_of
+lazy from accordant.pipeline.saving import proof_file
+lazy from accordant.pipeline.upgrades import check_upgrade, upgrade_document
 lazy from accordant.pipeline.verify import report_on, run_stages
-lazy from accordant.prove.observer import Observer
+lazy from accordant.prove.obligations import Observer
 lazy from accordant.upgrade.deployment import limits
 
 if TYPE_CHECKING:
-    from accordant.pipeline.upgrades.verdicts import Checked
+    from accordant.pipeline.upgrades import Checked
 
 BUILT: frozenset[Status] = frozenset(("proved", "as expected", "nothing claimed"))
 """What a spec may be found to be to be built: a module says itself if nothing was to be proved."""
@@ -58,7 +63,7 @@ BUILT: frozenset[Status] = frozenset(("proved", "as expected", "nothing claimed"
 _EMITTING = "generating the module"
 
 
-def build(
+def run_build(
     paths: Sequence[Path], given: BuildSettings, call: Call, pending: ExitStack
 ) -> list[Build]:
     """Build specs. No module is written unless all of them pass.

@@ -27,16 +27,16 @@ from accordant.errors import UsageError
 from accordant.frontend import compile_within
 from accordant.options.kinds import sizes_of
 from accordant.options.settings import AdapterSettings
-from accordant.pipeline.calls import Call, Extras
-from accordant.pipeline.files.modules import emitted
-from accordant.pipeline.simulation.constants import constants_of
+from accordant.pipeline.context import Call, Extras
+from accordant.pipeline.files import emitted
+from accordant.pipeline.simulation import constants_of
 from accordant.testing.adapters.arguments import Makers
 from accordant.testing.adapters.check import Check, Options
 from accordant.testing.adapters.systems import named_systems
 from accordant.testing.adapters.verdicts import why_unknown
 
 
-def check_adapter(
+def run_check_adapter(
     given: tuple[Path | ModuleType, str, object, Makers], settings: AdapterSettings, call: Call
 ) -> AdapterCheck:
     """Call a service of a spec or module at a place, and check the history."""

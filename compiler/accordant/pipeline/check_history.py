@@ -18,14 +18,14 @@ from accordant.deadline import Deadline, OutOfTime, limited
 from accordant.document.histories import HistoryCheck, ShownOperation, Window
 from accordant.errors import UsageError
 from accordant.options.settings import HistorySettings
-from accordant.pipeline.calls import Call, Extras
-from accordant.pipeline.files.overwriting import schedule_path
-lazy from accordant.pipeline.sequential import object_model
+from accordant.pipeline.context import Call, Extras
+from accordant.pipeline.files import schedule_path
+lazy from accordant.pipeline.context import object_model
 
 _DRAWING: Final = re.compile(rb"\A<svg .*no linearization explains these results", re.DOTALL)
 
 
-def check_history(path: Path, settings: HistorySettings, call: Call) -> HistoryCheck:
+def run_check_history(path: Path, settings: HistorySettings, call: Call) -> HistoryCheck:
     """Check the history in a file against a built-in model or a spec's object."""
     began, deadline = time.monotonic(), Deadline(settings.timeout)
     history, lines = History(path), []

@@ -36,8 +36,8 @@ from accordant.errors import UsageError
 from accordant.frontend import compile_within
 from accordant.options.kinds import path_of
 from accordant.options.settings import LogSettings
-from accordant.pipeline.calls import Call, Extras
-from accordant.pipeline.files.modules import module_of, refuse_services
+from accordant.pipeline.context import Call, Extras
+from accordant.pipeline.files import module_of, refuse_services
 
 
 def is_recording(path: Path) -> bool:
@@ -48,7 +48,7 @@ def is_recording(path: Path) -> bool:
     return not logs or any(path.rglob("*.trace")) or any(map(is_native, logs))
 
 
-def check_log(logs: object, settings: LogSettings, call: Call) -> LogCheck:
+def run_check_log(logs: object, settings: LogSettings, call: Call) -> LogCheck:
     """Check that some execution of the spec explains files or directories of logs, or events."""
     if not isinstance(logs, Iterable | os.PathLike) or isinstance(logs, Mapping | bytes):
         raise UsageError(f"logs: {logs!r:.60} is neither a path nor a list of paths or events")

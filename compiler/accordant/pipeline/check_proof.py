@@ -20,10 +20,10 @@ from accordant.frontend import compile_within
 from accordant.interrupts import interruptible
 from accordant.model.system import Model
 from accordant.options.settings import CheckProofSettings
-from accordant.pipeline.calls import Call, Extras, Warnings, processes
-from accordant.pipeline.checks.certificates import read_certificate, safety_claims
-from accordant.pipeline.files.overwriting import SCRIPT, may_write
-from accordant.pipeline.upgrades.plan import plan_of
+from accordant.pipeline.checks import read_certificate, safety_claims
+from accordant.pipeline.context import Call, Extras, Warnings, processes
+from accordant.pipeline.files import SCRIPT, may_write
+from accordant.pipeline.upgrades import plan_of
 from accordant.proofcheck.certificate import OtherVersions, Refused
 from accordant.proofcheck.check import Options
 from accordant.proofcheck.whole import SPEC, Checked, check_certificate, label
@@ -31,7 +31,7 @@ from accordant.proofcheck.whole import SPEC, Checked, check_certificate, label
 _SCRIPT_NAME: Final = re.compile(r"[0-9]{4,}-[\w-]*\.smt2")
 
 
-def check_proof(file: Path, settings: CheckProofSettings, call: Call) -> ProofCheck:
+def run_check_proof(file: Path, settings: CheckProofSettings, call: Call) -> ProofCheck:
     """Check a certificate for a spec and its upgrade."""
     folder, until = settings.smtlib, time.monotonic() + settings.timeout
     memory = None if settings.cache is False else Store().confirmed

@@ -17,12 +17,12 @@ from accordant.errors import UsageError
 from accordant.frontend import compile_within, is_built_from
 from accordant.options.kinds import service_urls
 from accordant.options.settings import TraceSettings
-from accordant.pipeline.calls import Call, Extras
-from accordant.pipeline.files.modules import load, module_of
-from accordant.pipeline.upgrades.mixed_versions import for_traces
+from accordant.pipeline.context import Call, Extras
+from accordant.pipeline.files import load, module_of
+from accordant.pipeline.upgrades import for_traces
 
 
-def check_trace(folder: Path, settings: TraceSettings, call: Call) -> TraceCheck:
+def run_check_trace(folder: Path, settings: TraceSettings, call: Call) -> TraceCheck:
     """Check that every step recorded in a directory is a step of the spec's model."""
     began, module, timeout = time.monotonic(), settings.module, settings.timeout
     one = compile_within(settings.spec, timeout)

@@ -12,19 +12,16 @@ from accordant.errors import UsageError
 from accordant.frontend import Compiled, compile_within
 from accordant.heuristics import announcing_failures
 from accordant.model.system import Model
-from accordant.modelcheck.armed import preferring_armed, with_armed_timers
-from accordant.modelcheck.confirm import confirmed
-from accordant.modelcheck.explicit import exhaustive
-from accordant.modelcheck.explicit.exhaustive import Exploration, ExploreOptions
-from accordant.modelcheck.instances.scope import Scope
-from accordant.native.engine import Progress
+from accordant.modelcheck.executions import confirmed, preferring_armed, with_armed_timers
+from accordant.modelcheck.explore import Exploration, ExploreOptions, exhaustive
+from accordant.modelcheck.sizes import Scope
+from accordant.native import Progress
 from accordant.options.settings import ExploreSettings
-from accordant.pipeline.calls import Call, Extras, Warnings, worker_pool
-from accordant.pipeline.files.saved_executions import save_executions as save
+from accordant.pipeline.context import Call, Extras, Warnings, instance_sizes, worker_pool
 from accordant.pipeline.operations import with_operations
-from accordant.pipeline.sizes import instance_sizes
-lazy from accordant.modelcheck.explicit.parallel import explore_shared
-lazy from accordant.pipeline.proof.explored import before_passing
+from accordant.pipeline.saving import save_executions as save
+lazy from accordant.modelcheck.explore import explore_shared
+lazy from accordant.pipeline.proof.liveness import before_passing
 
 _SECONDS = 60.0
 """How long instances grow, if neither a time nor sizes are given."""
@@ -33,7 +30,7 @@ _ARMED_SECONDS = 10.0
 """How long to search for a counterexample in which only armed timers fire."""
 
 
-def explore(path: Path, settings: ExploreSettings, call: Call) -> runs.Exploration:
+def run_explore(path: Path, settings: ExploreSettings, call: Call) -> runs.Exploration:
     """Check every reachable state of finite instances, the smallest first."""
     whole_command = Deadline(settings.time)
     one = compile_within(path, settings.time)

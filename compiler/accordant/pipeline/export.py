@@ -8,19 +8,16 @@ from pathlib import Path
 from accordant.errors import UsageError
 from accordant.export import tla
 from accordant.export.vocabulary import Inexpressible
-from accordant.finite.domains.clock_taint import has_ticks
-from accordant.finite.structure import Structure
+from accordant.finite.domains import Structure, has_ticks
 from accordant.frontend import Compiled
 from accordant.model.sorts import OrderedSort, RoleSort
 from accordant.model.system import Model
-from accordant.modelcheck.explicit.starts import begin
-from accordant.modelcheck.instances.enumeration import growing_scopes
-from accordant.modelcheck.instances.needs import claim_needs
-from accordant.modelcheck.instances.scope import Scope
-from accordant.modelcheck.untimed import claims, simplified
-from accordant.pipeline.files.overwriting import may_write
+from accordant.modelcheck.executions import claims, simplified
+from accordant.modelcheck.instances import begin, claim_needs, growing_scopes
+from accordant.modelcheck.sizes import Scope
+from accordant.pipeline.context import instance_sizes
+from accordant.pipeline.files import may_write
 from accordant.pipeline.operations import with_operations
-from accordant.pipeline.sizes import instance_sizes
 
 _GENERATED = re.compile(rb"\A(.*\n)?\\\* " + re.escape(tla.MARK.encode()))
 

@@ -15,21 +15,24 @@ from accordant.diagnostics import Source
 from accordant.document.proofs import Inference
 from accordant.errors import UsageError
 from accordant.frontend import Compiled, compile_source, compile_within
-from accordant.inference.find import Found
+from accordant.inference import Found
 from accordant.interrupts import interruptible
 from accordant.options.kinds import PathLike, path_of
 from accordant.options.settings import InferSettings
-from accordant.pipeline.calls import Call, Extras, Warnings, processes
-from accordant.pipeline.files.spec_file import replace_text
-from accordant.pipeline.proof.claims import VerifyOptions
-from accordant.pipeline.proof.declarations import keep
-from accordant.pipeline.proof.failing_step import with_likely_step
-from accordant.pipeline.proof.liveness_inference import infer_proofs, with_proofs
-from accordant.pipeline.proof.outlining.selection import outlined, with_outlines
-from accordant.pipeline.proof.stages.of_infer import invariants_of, without_derived
-from accordant.pipeline.proof.unfinished import attempt_with, unfinished
-from accordant.prove.lemmas.declaration import Declaration, text_of
-from accordant.prove.observer import Observer
+from accordant.pipeline.context import Call, Extras, Warnings, processes
+from accordant.pipeline.files import replace_text
+from accordant.pipeline.proof import infer_proofs, with_proofs
+from accordant.pipeline.proof.lemmas import (
+    VerifyOptions,
+    attempt_with,
+    keep,
+    unfinished,
+    with_likely_step,
+)
+from accordant.pipeline.proof.outlining import outlined, with_outlines
+from accordant.pipeline.proof.stages import invariants_of, without_derived
+from accordant.prove.lemmas import Declaration, text_of
+from accordant.prove.obligations import Observer
 from accordant.verdict import Report
 
 _REPORT_SECONDS = 10.0
@@ -39,7 +42,7 @@ _OUTLINE_SECONDS = 120.0
 """Seconds at most for restating inferred invariants as outlines."""
 
 
-def infer(spec: PathLike, settings: InferSettings, call: Call) -> Inference:
+def run_infer(spec: PathLike, settings: InferSettings, call: Call) -> Inference:
     """Infer invariants and proofs. They count only once the verifier has accepted them."""
     time, jobs, path = settings.time, processes(settings.jobs), path_of("spec", spec, library.spec)
     if settings.write and path != Path(spec):

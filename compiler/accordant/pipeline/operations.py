@@ -5,7 +5,7 @@ from dataclasses import replace
 
 from accordant.errors import UsageError
 from accordant.frontend import Compiled
-from accordant.modelcheck.linearizability.slots import MOST_OPERATIONS, OPERATIONS, with_slots
+from accordant.modelcheck.instances import MOST_OPERATIONS, OPERATIONS, with_slots
 
 
 def with_operations(

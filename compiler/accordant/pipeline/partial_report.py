@@ -13,10 +13,9 @@ from accordant.heuristics import failed_searches
 from accordant.model.claims import assertions_of, names_of
 from accordant.model.system import Model
 from accordant.options.settings import VerifySettings
-from accordant.pipeline.calls import Extras
-from accordant.pipeline.proof.time_limit import name_of
-from accordant.pipeline.spec_run import SpecRun
-from accordant.prove.observer import Observer
+from accordant.pipeline.context import Extras, SpecRun
+from accordant.pipeline.proof.obligations import name_of
+from accordant.prove.obligations import Observer
 from accordant.report.text.failure import claim_name
 from accordant.report.text.verify import is_held_back
 from accordant.verdict import (

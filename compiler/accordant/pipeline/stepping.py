@@ -18,22 +18,20 @@ from accordant.errors import UsageError
 from accordant.frontend import Compiled, compile_file, compile_source, demanding
 from accordant.model.claims import names_of
 from accordant.model.system import Model, Started, Ticked
-from accordant.modelcheck.interactive import NoInstance, Offer, Path, small_scope
-from accordant.modelcheck.linearizability.check import decide_scenario
-from accordant.modelcheck.scenarios.check import decide, is_late
+from accordant.modelcheck.explore import NoInstance, Offer, Path, small_scope
+from accordant.modelcheck.linearizability import decide_scenario
+from accordant.modelcheck.scenarios import decide, is_late
 from accordant.options.kinds import sizes_of
 from accordant.options.settings import VerifySettings
-from accordant.pipeline.calls import Call
-from accordant.pipeline.files.overwriting import schedule_path
-from accordant.pipeline.files.saved_executions import write_file
-from accordant.pipeline.files.spec_file import replace_text
-from accordant.pipeline.sizes import instance_sizes
+from accordant.pipeline.context import Call, instance_sizes
+from accordant.pipeline.files import replace_text, schedule_path
+from accordant.pipeline.saving import write_file
 from accordant.syntax import load
 from accordant.verdict import FactResult, PropertyResult, Reachable, Result, ScenarioResult
-lazy from accordant.pipeline.files.modules import module_of
-lazy from accordant.pipeline.simulation.schedules import schedule_of
+lazy from accordant.pipeline.files import module_of
+lazy from accordant.pipeline.simulation import schedule_of
 lazy from accordant.pipeline.verify import report_on
-lazy from accordant.prove.observer import Observer
+lazy from accordant.prove.obligations import Observer
 
 _CHECKING = 5.0
 """The time limit, in seconds, for checking that a new scenario happens."""

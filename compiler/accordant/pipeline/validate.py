@@ -9,17 +9,15 @@ from accordant.describe.common import header
 from accordant.describe.validation import validation
 from accordant.document.modules import Validation
 from accordant.options.settings import ValidateSettings
-from accordant.pipeline.calls import Call, Extras
-from accordant.pipeline.checks.unread_parts import compare, upgrades_of
-from accordant.pipeline.checks.validator_run import Validated, validated
-from accordant.pipeline.files.module_source import ModuleSource, NotGenerated, read_module, spec_of
-from accordant.pipeline.spec_run import SpecRun
+from accordant.pipeline.checks import Validated, compare, upgrades_of, validated
+from accordant.pipeline.context import Call, Extras, SpecRun
+from accordant.pipeline.files import ModuleSource, NotGenerated, read_module, spec_of
 from accordant.validation.result import Check
 
 _COMPARING = "comparing the module with a new one"
 
 
-def validate(paths: Sequence[Path], settings: ValidateSettings, call: Call) -> list[Validation]:
+def run_validate(paths: Sequence[Path], settings: ValidateSettings, call: Call) -> list[Validation]:
     """Validate modules. All input is read first, so that errors show at once."""
     modules, timeout, documents = _modules(paths), settings.timeout, []
     accounts = [Account(timeout) for _ in modules]

@@ -28,31 +28,36 @@ from accordant.model.claims import names_of, outline_claims, selected, supportin
 from accordant.model.system import Model
 from accordant.mutation.outputs import unaccepted_outputs
 from accordant.options.settings import VerifySettings
-from accordant.pipeline.calls import Call, Extras, Warnings, worker_pool
-from accordant.pipeline.files.saved_executions import save_executions
-from accordant.pipeline.files.saved_outlines import save_outlines
+from accordant.pipeline.context import (
+    Call,
+    Extras,
+    SpecRun,
+    Warnings,
+    checked_sizes,
+    sized_for,
+    worker_pool,
+)
 from accordant.pipeline.partial_report import Stream
-from accordant.pipeline.proof.finishing import (
+from accordant.pipeline.proof import (
     finished,
     hints_of,
     infer_seconds,
     options_of,
     with_more,
 )
-from accordant.pipeline.proof.linearizable import with_objects
-from accordant.pipeline.proof.stages.of_spec import (
+from accordant.pipeline.proof.liveness import with_objects
+from accordant.pipeline.proof.obligations import EarlyLiveness, TimeLimit, out_of_time
+from accordant.pipeline.proof.obligations import run as run_all
+from accordant.pipeline.proof.stages import (
     ENGINES,
     final_report,
     first_state,
     report_so_far,
 )
-from accordant.pipeline.proof.stages.scheduler import run as run_all
-from accordant.pipeline.proof.time_limit import EarlyLiveness, TimeLimit, out_of_time
-from accordant.pipeline.sizes import checked_sizes, sized_for
-from accordant.pipeline.spec_run import SpecRun
-from accordant.pipeline.upgrades.plan import Plan, plan_of
-from accordant.prove.observer import NOBODY, Observer
-from accordant.prove.options import VerifyOptions
+from accordant.pipeline.saving import save_executions, save_outlines
+from accordant.pipeline.upgrades import Plan, plan_of
+from accordant.prove import VerifyOptions
+from accordant.prove.obligations import NOBODY, Observer
 from accordant.stopwatch import Times, recording, timed
 from accordant.verdict import (
     Cause,
@@ -64,11 +69,9 @@ from accordant.verdict import (
 )
 lazy from accordant.describe.proofs.infer import explained
 lazy from accordant.describe.proofs.profile import with_stages
-lazy from accordant.pipeline.checks.certificates import check_writable
-lazy from accordant.pipeline.checks.independent_checks import with_checks
-lazy from accordant.pipeline.files import proof_file
-lazy from accordant.pipeline.upgrades.modes import check_upgrade, upgrade_document
-lazy from accordant.pipeline.upgrades.verdicts import Checked
+lazy from accordant.pipeline.checks import check_writable, with_checks
+lazy from accordant.pipeline.saving import proof_file
+lazy from accordant.pipeline.upgrades import Checked, check_upgrade, upgrade_document
 
 Keep = Callable[[Verification, Extras], None]
 """Takes a result that more time would not change, as the next run would give it."""

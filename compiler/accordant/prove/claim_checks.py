@@ -32,12 +32,11 @@ from accordant.model.term import (
     symbols_of,
 )
 from accordant.prove.goals import Goal, Question
-from accordant.prove.obligations import Obligations, consequence
-from accordant.prove.request import Stopping, Strategy
-from accordant.prove.solve import solve
-from accordant.prove.solvers.light import Light
+from accordant.prove.light import Light
+from accordant.prove.obligations import Obligations, Stopping, Strategy, consequence
+from accordant.prove.solving import solve
 from accordant.verdict import Obligation, Proved
-lazy from accordant.prove.counterexample import Context, CounterexampleFinder
+lazy from accordant.prove.obligations import Context, CounterexampleFinder
 
 _TAUTOLOGY_WORK: Final = 0.3
 """The work after which no further attempt begins to prove a claim without any invariant."""

@@ -5,13 +5,13 @@ from typing import TYPE_CHECKING
 
 from accordant.cache import Cache
 from accordant.cache.hints import NO_HINTS, Hints
-from accordant.prove.request import Resources
+from accordant.prove.obligations import Resources
 from accordant.searches import LIVENESS_STATES
 
 if TYPE_CHECKING:
     from accordant_common.workers.pool import WorkerPool
 
-    from accordant.prove.hypotheses.advice import Advisor
+    from accordant.prove.hypotheses import Advisor
 
 
 @dataclass(frozen=True, slots=True)

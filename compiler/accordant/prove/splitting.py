@@ -42,10 +42,9 @@ from accordant.model.term import (
     negation,
     symbols_of,
 )
-from accordant.prove.hypotheses.used_assumptions import work_of
+from accordant.prove.hypotheses import work_of
 from accordant.prove.obligations import Obligations
-from accordant.prove.replay import IN_PARTS, Hint, key_for
-from accordant.prove.solve import Answer, Failed
+from accordant.prove.solving import IN_PARTS, Answer, Failed, Hint, key_for
 from accordant.verdict import Cause, Key, Obligation, OpenPart, Proved, has_cause
 
 _MOST_CASES: Final = 12
@@ -161,7 +160,9 @@ class Splitter:
             return replace(whole, outcome=Proved("solver"), core=core, seconds=seconds)
         for (_, piece, case), one in zip(keys, answers, strict=True):
             if is_given_up(one) or isinstance(one.outcome, Failed):
-                return OpenPart(cases[str(case)].branches, pieces[piece] if len(pieces) > 1 else None)
+                return OpenPart(
+                    cases[str(case)].branches, pieces[piece] if len(pieces) > 1 else None
+                )
         return None
 
     def _record(

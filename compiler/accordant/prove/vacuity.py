@@ -27,13 +27,19 @@ from accordant.deadline import (
 )
 from accordant.model.system import Action, Model, Recovered, Requested, Started, TimedOut
 from accordant.model.term import FALSE, TRUE, conjuncts, never
-from accordant.prove.obligations import Obligations, consequence, contradiction, exclusion
-from accordant.prove.request import Stopping, Strategy
-from accordant.prove.solve import solve
-from accordant.prove.theory import Effort
+from accordant.prove.obligations import (
+    Effort,
+    Obligations,
+    Stopping,
+    Strategy,
+    consequence,
+    contradiction,
+    exclusion,
+)
+from accordant.prove.solving import solve
 from accordant.verdict import Finding, Proved
-lazy from accordant.prove.counterexample import CounterexampleFinder
-lazy from accordant.searches import BeyondLimits, Search
+lazy from accordant.prove.obligations import CounterexampleFinder
+lazy from accordant.searches import BeyondLimits, ViolationSearch
 
 _WORK = 3.0  # for executions of every action; one that is not seen by then is a note
 _WALK_WORK = 0.5  # for random executions that spare the solver the actions they take
@@ -60,7 +66,7 @@ class Evidence:
 
 
 def findings(
-    model: Model, search: Search, evidence: Evidence | None = None, seconds: float = 5.0
+    model: Model, search: ViolationSearch, evidence: Evidence | None = None, seconds: float = 5.0
 ) -> tuple[Finding, ...]:
     """Return the findings about `model`, worst first; `seconds` is the work of the searches."""
     evidence = evidence or Evidence()
@@ -92,7 +98,7 @@ def findings(
     return tuple(sorted(found, key=lambda finding: finding.severity != "error"))
 
 
-def _initial_states(model: Model, search: Search, deadline: Deadline) -> list[Finding]:
+def _initial_states(model: Model, search: ViolationSearch, deadline: Deadline) -> list[Finding]:
     """Look for a scope with an initial state. One is enough: the others differ in size only."""
     reason = ""
     for scope in search.scopes:
@@ -159,7 +165,9 @@ def _condition(action: Action) -> str:
     return "its assumption" if is_false else "its guard and assumption together"
 
 
-def _actions(model: Model, search: Search, evidence: Evidence, deadline: Deadline) -> list[Finding]:
+def _actions(
+    model: Model, search: ViolationSearch, evidence: Evidence, deadline: Deadline
+) -> list[Finding]:
     found = []
     seen, bound = evidence.seen | _implied(model), evidence.looked
     if not bound:
@@ -201,7 +209,7 @@ def remember(model: Model, cache: Cache | None, found: Sequence[Finding]) -> Non
 
 def vacuity_of_whole(
     work: Obligations,
-    search: Search,
+    search: ViolationSearch,
     finder: CounterexampleFinder,
     cache: Cache | None,
     proved: bool,
@@ -252,7 +260,7 @@ def vacuity_of_whole(
 
 def vacuity_of_part(
     work: Obligations,
-    search: Search,
+    search: ViolationSearch,
     proved: Set[str],
     seconds: float,
     shown: frozenset[str] = frozenset(),
@@ -301,7 +309,7 @@ def vacuity_of_part(
 
 
 def _seen(
-    search: Search, known: frozenset[str], cache: Cache | None, *, is_long: bool
+    search: ViolationSearch, known: frozenset[str], cache: Cache | None, *, is_long: bool
 ) -> tuple[frozenset[str], str]:
     """Return the `known` actions with those that a search finds possible, and how far it looked.
 

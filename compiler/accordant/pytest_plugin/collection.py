@@ -24,7 +24,7 @@ from accordant.diagnostics import SpecError
 from accordant.errors import UsageError
 from accordant.frontend import Compiled, compile_file
 from accordant.options.settings import VerifySettings
-from accordant.pipeline.sizes import known_names
+from accordant.pipeline.context import known_names
 from accordant.report.ci.outcome import FAILING, Outcome
 from accordant.report.html.file import page_file
 lazy from accordant.diagnostics.render import render

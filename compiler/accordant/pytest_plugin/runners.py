@@ -37,8 +37,7 @@ from accordant.diagnostics.render import render
 from accordant.errors import UsageError
 from accordant.frontend import compile_file, compile_spec_of, is_built_from
 from accordant.model.system import Model
-from accordant.pipeline.upgrades.mixed_versions import for_simulation, for_traces
-from accordant.pipeline.upgrades.plan import Plan
+from accordant.pipeline.upgrades import Plan, for_simulation, for_traces
 from accordant.pytest_plugin.played import PlayedCluster
 from accordant.report.text.trace import HEADLINES
 from accordant.syntax import load as load_spec

@@ -5,21 +5,25 @@ check that a spec is not vacuous. Each name is imported on first use, since some
 """
 
 lazy from accordant.modelcheck import LATE, LIVENESS_STATES, MORE_TIME, RAISE_LIMITS
-lazy from accordant.modelcheck.bug_search import Search
-lazy from accordant.modelcheck.confirm import confirm, confirm_initial, confirm_step
-lazy from accordant.modelcheck.instances.enumeration import (
+lazy from accordant.modelcheck.bugs import NoveltySearch, ViolationSearch
+lazy from accordant.modelcheck.executions import (
+    ReplayError,
+    confirm,
+    confirm_initial,
+    confirm_step,
+    is_initial,
+    spare_sorts,
+    take,
+)
+lazy from accordant.modelcheck.instances import (
+    claim_needs,
     induction_instances,
     small_instance,
     uneven_scopes,
 )
-lazy from accordant.modelcheck.instances.needs import claim_needs
-lazy from accordant.modelcheck.instances.scope import Scope, uniform_scopes, voters_of
-lazy from accordant.modelcheck.liveness.instances import Survey
-lazy from accordant.modelcheck.novelty.search import NoveltySearch
-lazy from accordant.modelcheck.replay import ReplayError, is_initial, take
-lazy from accordant.modelcheck.shortening import spare_sorts
-lazy from accordant.modelcheck.small_instance.bounded_search import BeyondLimits
-lazy from accordant.modelcheck.small_instance.step_queries import Outcome, Query, StepQueries
+lazy from accordant.modelcheck.liveness.survey import Survey
+lazy from accordant.modelcheck.sizes import Scope, uniform_scopes, voters_of
+lazy from accordant.modelcheck.small_instance import BeyondLimits, Outcome, Query, StepQueries
 
 __all__ = [
     "LATE",
@@ -32,9 +36,9 @@ __all__ = [
     "Query",
     "ReplayError",
     "Scope",
-    "Search",
     "StepQueries",
     "Survey",
+    "ViolationSearch",
     "claim_needs",
     "confirm",
     "confirm_initial",

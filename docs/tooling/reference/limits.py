@@ -101,11 +101,11 @@ _SECTIONS = (
             ),
             _Limit(
                 "state variables of an instance in bounded model checking",
-                "accordant.modelcheck.bmc.transition.MOST_VARIABLES",
+                "accordant.modelcheck.circuits.transition.MOST_VARIABLES",
             ),
             _Limit(
                 "operations of an instance when linearizability is model checked",
-                "accordant.modelcheck.linearizability.slots.MOST_OPERATIONS",
+                "accordant.modelcheck.instances.slots.MOST_OPERATIONS",
             ),
             _Limit(
                 "operations of a history in the random search for linearizability",
@@ -155,29 +155,29 @@ _SECTIONS = (
             _Limit(
                 "values of a setting that make the code behave differently; beyond this, only "
                 "some are tried",
-                "accordant.finite.domains.settings.KINDS",
+                "accordant.finite.reference.settings.KINDS",
             ),
             _Limit(
                 "values in the range of a setting; beyond this, only some are tried",
-                "accordant.finite.domains.settings.WIDEST",
+                "accordant.finite.reference.settings.WIDEST",
             ),
             _Limit(
                 "combinations of values for the integer inputs of one step; beyond this, only some "
                 "values of a setting are tried",
-                "accordant.finite.domains.settings._COMBINATIONS",
+                "accordant.finite.reference.settings._COMBINATIONS",
             ),
             _Limit("sets of one type that messages can carry", "accordant.finite.unbounded.SETS"),
             _Limit(
                 "states of a larger instance that are searched for a livelock",
-                "accordant.modelcheck.liveness.labelled.STAGE",
+                "accordant.modelcheck.liveness.graphs.labelled.STAGE",
             ),
             _Limit(
                 "messages in flight on a link in the command `step`",
-                "accordant.modelcheck.interactive._LINK",
+                "accordant.modelcheck.explore.interactive._LINK",
             ),
             _Limit(
                 "steps that `step` offers for a handler whose input has a list, map or union",
-                "accordant.modelcheck.interactive._OFFERS",
+                "accordant.modelcheck.explore.interactive._OFFERS",
             ),
             _Limit(
                 "the magnitude of an integer in the fast search in C; beyond this, the search "

@@ -4,8 +4,8 @@ import pytest
 from accordant.inference.find import Options, find
 from accordant.inference.printing.formulas import FormulaPrinter, Inexpressible
 from accordant.model.term import Quantified, Sort, Var, at_most
-from accordant.pipeline.proof.claims import VerifyOptions, decide_claims
-from accordant.pipeline.proof.declarations import extended
+from accordant.pipeline.proof.lemmas.claims import VerifyOptions, decide_claims
+from accordant.pipeline.proof.lemmas.declarations import extended
 
 from tests.compiling import ROOT, compile_text
 from tests.features.clocks.variants import NAMES, variant

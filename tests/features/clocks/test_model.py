@@ -3,7 +3,7 @@
 import pytest
 from accordant.model.system import Ticked
 from accordant.model.validate import validate
-from accordant.pipeline.proof.claims import VerifyOptions
+from accordant.pipeline.proof.lemmas.claims import VerifyOptions
 from accordant.verdict import Refuted
 
 from tests.compiling import model_of

@@ -3,10 +3,10 @@
 import pytest
 from accordant.model.clocks import NANOSECONDS
 from accordant.model.system import Ticked
-from accordant.modelcheck.bug_search import Search
-from accordant.modelcheck.explicit.exhaustive import ExploreOptions, look
+from accordant.modelcheck.bugs.bug_search import ViolationSearch
+from accordant.modelcheck.executions.replaying import is_initial, violations
+from accordant.modelcheck.explore.exhaustive import ExploreOptions, look
 from accordant.modelcheck.instances.enumeration import growing_scopes
-from accordant.modelcheck.replay import is_initial, violations
 
 from tests.compiling import model_of
 from tests.deciding import decide_claims
@@ -41,7 +41,7 @@ def test_a_bug_that_needs_a_fraction_of_a_millisecond_is_found():
     """Without drift, equal durations are wrong only because the server rounds its clock down."""
     text = (FOLDER / "lease.accord").read_text("utf-8")
     model = model_of(text.replace("1 percent", "0").replace("9800", "10000"))
-    trace = Search(model).find_violation("one_holder", 120).trace
+    trace = ViolationSearch(model).find_violation("one_holder", 120).trace
     assert is_initial(model, trace.states[0])
     assert violations(model, trace) == {"one_holder"}
     assert any(start % model.clocks.units for start in starts(model, trace))

@@ -5,18 +5,18 @@ from itertools import pairwise
 import pytest
 from accordant.diagnostics import Code, SpecError
 from accordant.finite.domains.rigid import rigid_structure, sized_carriers
-from accordant.finite.evaluate import evaluate
+from accordant.finite.domains.structure import Structure
+from accordant.finite.reference.evaluator import evaluate
 from accordant.finite.steps.successors import enabled, extend, initial_structure
-from accordant.finite.structure import Structure
 from accordant.model.system import Model
 from accordant.model.term import Sort, Symbol
-from accordant.modelcheck.bmc.ground import Grounder
-from accordant.modelcheck.bmc.sat import TRUE_LITERAL
-from accordant.modelcheck.instances.scope import Scope
-from accordant.prove.counterexample import Context, CounterexampleFinder
+from accordant.modelcheck.circuits.ground import Grounder
+from accordant.modelcheck.circuits.sat import TRUE_LITERAL
+from accordant.modelcheck.sizes.scope import Scope
 from accordant.prove.encoding.fragment import alternations
 from accordant.prove.encoding.relational import relationalise
-from accordant.prove.obligations import obligations
+from accordant.prove.obligations.counterexample import Context, CounterexampleFinder
+from accordant.prove.obligations.generation import obligations
 from accordant.verdict import Obligation
 
 from tests.compiling import compile_text, model_of

@@ -7,7 +7,7 @@ from accordant.conformance import Monitor
 from accordant.emit import emit
 from accordant.model.term import Sort
 from accordant.pipeline.files.modules import module_of
-from accordant.pipeline.proof.claims import VerifyOptions
+from accordant.pipeline.proof.lemmas.claims import VerifyOptions
 from accordant.pipeline.simulation.schedules import schedule_of
 from accordant.testing.campaign import Plan, run_campaign
 from accordant.verdict import Reachable

@@ -4,11 +4,11 @@ import random
 from collections import Counter
 
 import pytest
+from accordant.finite.domains.structure import Structure
 from accordant.finite.runs.histories import History, SequentialObject
 from accordant.finite.steps.successors import machine
-from accordant.finite.structure import Structure
 from accordant.model.system import Model, Requested
-from accordant.modelcheck.linearizability.slots import with_slots
+from accordant.modelcheck.instances.slots import with_slots
 from accordant_runtime.history.check import Illegal, Linearizable, check
 from accordant_runtime.history.operation import Operation
 

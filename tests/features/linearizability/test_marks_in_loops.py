@@ -5,7 +5,7 @@ import pytest
 from accordant.diagnostics import SpecError
 from accordant.finite.steps import successors
 from accordant.interpreter import Machine
-from accordant.modelcheck.bug_search import Search
+from accordant.modelcheck.bugs.bug_search import ViolationSearch
 from accordant.pipeline.checks.interpreted import replay, spec_of
 from accordant.verdict import Reachable
 
@@ -197,7 +197,7 @@ def test_that_order_is_refuted_if_a_read_ignores_newer_answers():
     )
     model = compile_text(text).model
     (claim,) = (one.name for a in model.actions if a.role == "Reader" for one in a.assertions)
-    assert isinstance(Search(model).find_violation(claim, 20), Reachable)
+    assert isinstance(ViolationSearch(model).find_violation(claim, 20), Reachable)
 
 
 FORGETFUL = f"""{OBJECT}message Put(value: bool) at most once

@@ -6,9 +6,9 @@ from random import Random
 
 import accordant
 import pytest
-from accordant.finite.evaluate import evaluate
-from accordant.inference.atoms.vocabulary import vocabulary
-from accordant.inference.pending import Links, scoped
+from accordant.finite.reference.evaluator import evaluate
+from accordant.inference.atoms.all_atoms import vocabulary
+from accordant.inference.language.pending import Links, scoped
 from accordant.model.term import equivalence, forall
 
 from tests.compiling import model_of

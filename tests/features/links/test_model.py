@@ -5,12 +5,12 @@ from pathlib import Path
 
 import accordant
 import pytest
-from accordant.finite.evaluate import evaluate
+from accordant.finite.domains.structure import Structure
+from accordant.finite.reference.evaluator import evaluate
 from accordant.finite.steps.successors import machine
-from accordant.finite.structure import Structure
 from accordant.model.system import Model, Received
 from accordant.modelcheck.instances.initial_states import starts
-from accordant.modelcheck.instances.scope import Scope, carriers, sized_sorts
+from accordant.modelcheck.sizes.scope import Scope, carriers, sized_sorts
 
 from tests.compiling import model_of
 

@@ -2,7 +2,7 @@
 
 import pytest
 from accordant.diagnostics import SpecError
-from accordant.finite.evaluate import evaluate
+from accordant.finite.reference.evaluator import evaluate
 from accordant.finite.steps.successors import machine
 
 from tests.compiling import model_of

@@ -1,7 +1,7 @@
 """A fifo link that is not reliable can stall with more messages than an instance has room for."""
 
 import pytest
-from accordant.modelcheck.liveness.eventually import decide
+from accordant.modelcheck.liveness.eventually import decide_eventually as decide
 from accordant.verdict import Possible, Reachable
 
 from tests.compiling import model_of

@@ -10,7 +10,7 @@ from typing import Any
 
 import pytest
 from accordant.command.main import main
-from accordant.pipeline.upgrades.stored_state import StoredStateCheck
+from accordant.pipeline.audit.stored_state import StoredStateCheck
 from accordant_runtime.cluster.cluster import Cluster
 from accordant_runtime.cluster.errors import ClusterFailure
 from accordant_runtime.cluster.upgrade_data import UpgradeOptions

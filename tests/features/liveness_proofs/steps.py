@@ -5,8 +5,8 @@ import dataclasses
 from accordant.model.liveness_rule import reduced, step_name
 from accordant.model.system import Axiom
 from accordant.prove.hypotheses.used_assumptions import work_of
-from accordant.prove.request import Stopping, Strategy
-from accordant.prove.solve import solve
+from accordant.prove.obligations.request import Stopping, Strategy
+from accordant.prove.solving.scheduling import solve
 from accordant.verdict import Proved
 
 

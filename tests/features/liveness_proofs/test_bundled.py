@@ -12,7 +12,7 @@ from accordant.conformance import Monitor
 from accordant.diagnostics import Source
 from accordant.frontend import compile_source
 from accordant.pipeline.files.modules import emitted
-from accordant.pipeline.proof.claims import VerifyOptions
+from accordant.pipeline.proof.lemmas.claims import VerifyOptions
 from accordant.pipeline.proof.stages.of_spec import prove_without_inference
 from accordant.testing.campaign import Plan, simulate_seed, stable_runs
 from accordant_runtime.load import load

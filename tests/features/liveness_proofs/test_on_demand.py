@@ -4,7 +4,7 @@ import time
 
 import accordant
 import pytest
-from accordant.pipeline.proof import liveness_proof
+from accordant.pipeline.proof.liveness import liveness_proof
 
 from .test_rule import FALSE, HANDSHAKE
 

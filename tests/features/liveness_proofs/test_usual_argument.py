@@ -15,9 +15,9 @@ from accordant.model.claims import assertions_of
 from accordant.model.liveness.found_steps import with_found_steps
 from accordant.model.term import TRUE
 from accordant.model.term_json import to_json
-from accordant.pipeline.proof.concrete_refutation import ConcreteRefutation
-from accordant.pipeline.proof.liveness_claims import Liveness
-from accordant.pipeline.proof.usual_proof import UsualProof
+from accordant.pipeline.proof.liveness.concrete_refutation import ConcreteRefutation
+from accordant.pipeline.proof.liveness.liveness_claims import Liveness
+from accordant.pipeline.proof.liveness.usual_proof import UsualProof
 from accordant.proofcheck.certificate import Refused
 from accordant.proofcheck.check import Verdict, _Checker
 from accordant.proofcheck.subjects import of_liveness

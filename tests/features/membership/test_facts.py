@@ -2,7 +2,7 @@
 
 import pytest
 from accordant.finite.domains.rigid import rigid_structure, sized_carriers
-from accordant.finite.evaluate import evaluate
+from accordant.finite.reference.evaluator import evaluate
 from accordant.model.sorts import IntegerSort, SetSort
 from accordant.model.system import Model
 from accordant.model.validate import validate

@@ -9,10 +9,10 @@ from typing import Any
 import pytest
 from accordant.conformance import Monitor
 from accordant.finite.domains.set_quorums import Pairs
-from accordant.finite.evaluate import evaluate
+from accordant.finite.domains.structure import Structure
 from accordant.finite.fast.compiled import compile_formula
+from accordant.finite.reference.evaluator import evaluate
 from accordant.finite.steps.successors import initial_structure, rigid_structure, sized_carriers
-from accordant.finite.structure import Structure
 from accordant.model.system import Model
 from accordant.model.term import BOOL, Sort
 from accordant.modelcheck.instances.initial_states import are_all, starts

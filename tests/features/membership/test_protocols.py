@@ -5,12 +5,12 @@ from typing import Any
 
 import pytest
 from accordant import infer
-from accordant.inference.atoms.vocabulary import vocabulary
+from accordant.inference.atoms.all_atoms import vocabulary
 from accordant.inference.printing.formulas import FormulaPrinter, name_variables
 from accordant.inference.quorum_facts import missing_facts
 from accordant.model.formulas.forms import numbered, rename
 from accordant.model.term import forall
-from accordant.pipeline.proof.claims import VerifyOptions
+from accordant.pipeline.proof.lemmas.claims import VerifyOptions
 from accordant.pytest_plugin.fixtures import Runner
 from accordant.verdict import Reachable
 from accordant_runtime.cluster import Driver

@@ -5,7 +5,7 @@ from pathlib import Path
 import accordant
 import pytest
 from accordant.inference.find import Found
-from accordant.pipeline.proof import unfinished
+from accordant.pipeline.proof.lemmas import unfinished_report as unfinished
 from accordant.pipeline.proof.stages import inference
 from accordant.prove.lemmas.declaration import Declaration
 

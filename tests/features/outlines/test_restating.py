@@ -7,8 +7,8 @@ import accordant
 import pytest
 from accordant.cache import Cache, default_directory
 from accordant.emit.identity import spec_hash
-from accordant.pipeline.proof.claims import VerifyOptions
-from accordant.pipeline.proof.declarations import keep
+from accordant.pipeline.proof.lemmas.claims import VerifyOptions
+from accordant.pipeline.proof.lemmas.declarations import keep
 from accordant.pipeline.proof.outlining.awaits import awaits_of, inserted
 from accordant.pipeline.proof.outlining.clauses import clauses_of
 from accordant.pipeline.proof.outlining.restating import outlines_for

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 from accordant.diagnostics import Source, SpecError
 from accordant.frontend import compile_source
-from accordant.modelcheck.explicit.breadth_first import EvaluatedVisit
+from accordant.modelcheck.explore.breadth_first import EvaluatedVisit
 from accordant.pipeline.files.modules import module_of
 
 from benchmarks.sample_instance import instance

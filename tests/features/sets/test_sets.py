@@ -9,13 +9,13 @@ from accordant.conformance import Monitor
 from accordant.describe.counterexamples.executions import trace_text
 from accordant.emit import emit
 from accordant.finite.domains.rigid import all_sets, rigid_structure, sized_carriers
+from accordant.finite.domains.structure import Structure
 from accordant.finite.steps.successors import extend, initial_structure, successors
-from accordant.finite.structure import Structure
 from accordant.model.system import Model
 from accordant.model.term import TRUE, Sort
-from accordant.modelcheck.liveness.possible import decide
+from accordant.modelcheck.liveness.possible import decide_possible as decide
 from accordant.pipeline.files.modules import module_of
-from accordant.pipeline.proof.claims import VerifyOptions
+from accordant.pipeline.proof.lemmas.claims import VerifyOptions
 from accordant.pipeline.simulation.schedules import schedule_of
 from accordant.verdict import Possible, Reachable, Unknown
 from accordant_runtime.codec import Codec

@@ -12,8 +12,8 @@ from accordant.finite.steps.successors import machine
 from accordant.interpreter import Machine, Spec, search
 from accordant.model.clocks import NANOSECONDS
 from accordant.model.system import Crashed, Requested, Ticked
-from accordant.modelcheck.bug_search import Search
-from accordant.modelcheck.explicit.starts import begin
+from accordant.modelcheck.bugs.bug_search import ViolationSearch
+from accordant.modelcheck.instances.first_states import begin
 from accordant.pipeline.export import to_tla
 from accordant.upgrade.composition import compose
 from accordant.upgrade.result import Incompatible
@@ -75,7 +75,7 @@ def ticks(model, state):
 
 
 def first_state(model):
-    return begin(model, Search(model).scopes[0])[0][0]
+    return begin(model, ViolationSearch(model).scopes[0])[0][0]
 
 
 def test_ticks_go_up_to_a_bound_and_no_further():

@@ -4,7 +4,7 @@ from pathlib import Path
 
 import accordant
 import pytest
-from accordant.pipeline.proof.claims import VerifyOptions
+from accordant.pipeline.proof.lemmas.claims import VerifyOptions
 from accordant.pipeline.proof.stages.of_spec import prove_without_inference
 
 from tests.compiling import compile_text

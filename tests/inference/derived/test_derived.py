@@ -8,8 +8,8 @@ from accordant.cache import Cache
 from accordant.deadline import Deadline
 from accordant.inference.derived.flow import Flow
 from accordant.inference.derived.preconditions import preconditions
-from accordant.pipeline.proof.claims import VerifyOptions
-from accordant.pipeline.proof.declarations import keep, remembered, with_those_that_compile
+from accordant.pipeline.proof.lemmas.claims import VerifyOptions
+from accordant.pipeline.proof.lemmas.declarations import keep, remembered, with_those_that_compile
 from accordant.pipeline.proof.stages import selection
 from accordant.pipeline.proof.stages.of_spec import prove_without_inference
 from accordant.prove.lemmas.declaration import Declaration

@@ -5,10 +5,10 @@ from accordant.describe.proofs.failure import failure_of
 from accordant.describe.proofs.infer import explained
 from accordant.describe.spellings.advice import obstacles, spelling_advice
 from accordant.inference.find import Found
-from accordant.pipeline.proof import unfinished
-from accordant.pipeline.proof.claims import VerifyOptions
+from accordant.pipeline.proof.lemmas import unfinished_report as unfinished
+from accordant.pipeline.proof.lemmas.claims import VerifyOptions
 from accordant.prove.lemmas.declaration import Declaration
-from accordant.prove.observer import Observer
+from accordant.prove.obligations.observer import Observer
 
 from tests.compiling import compile_text
 from tests.deciding import decide_claims

@@ -1,7 +1,7 @@
 """The recipes are proved without inference, and not without a guard."""
 
 import pytest
-from accordant.pipeline.proof.claims import VerifyOptions
+from accordant.pipeline.proof.lemmas.claims import VerifyOptions
 from accordant.pipeline.proof.stages.of_spec import prove_without_inference
 
 from tests.compiling import compile_text

@@ -7,9 +7,9 @@ from accordant.describe.proofs.failure import failure_of
 from accordant.describe.proofs.infer import explained
 from accordant.describe.spellings.advice import spelling_advice
 from accordant.inference.find import Found
-from accordant.pipeline.proof.claims import VerifyOptions
-from accordant.pipeline.proof.declarations import extended
-from accordant.pipeline.proof.unfinished import unfinished
+from accordant.pipeline.proof.lemmas.claims import VerifyOptions
+from accordant.pipeline.proof.lemmas.declarations import extended
+from accordant.pipeline.proof.lemmas.unfinished_report import unfinished
 from msgspec.structs import replace
 
 from tests.compiling import compile_text

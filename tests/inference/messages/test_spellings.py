@@ -6,13 +6,13 @@ from pathlib import Path
 import pytest
 from accordant.deadline import Deadline
 from accordant.finite.domains.integers import has_computed_values
-from accordant.finite.evaluate import evaluate
-from accordant.finite.structure import Structure
+from accordant.finite.domains.structure import Structure
+from accordant.finite.reference.evaluator import evaluate
 from accordant.inference.derived.derivation import candidates
 from accordant.inference.set_comparisons import with_set_comparisons
 from accordant.inference.simplify import simplifications
-from accordant.pipeline.proof.declarations import extended
-from accordant.prove.obligations import has_sums, uses_sums
+from accordant.pipeline.proof.lemmas.declarations import extended
+from accordant.prove.obligations.generation import has_sums, uses_sums
 
 from tests.compiling import compile_text
 from tests.deciding import decide_claims

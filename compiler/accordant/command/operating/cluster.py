@@ -37,7 +37,7 @@ from accordant.command.operating import upgrade
 from accordant.command.operating.cluster_options import DIRECTORY
 from accordant.errors import UsageError
 from accordant.options.kinds import service_urls, sizes_of
-from accordant.pipeline.simulation.constants import constants_of
+from accordant.pipeline.simulation import constants_of
 
 STOPPED = 0
 DIED = 1

@@ -8,7 +8,7 @@ from accordant_runtime.host.upgrades.data import Preview
 from accordant_runtime.node_command import run as node
 
 from accordant.errors import UsageError
-lazy from accordant.pipeline.upgrades.stored_state import StoredStateCheck
+lazy from accordant.pipeline.audit import StoredStateCheck
 
 
 def run(options: argparse.Namespace) -> int:

@@ -41,9 +41,9 @@ from accordant.document.schema import encode
 from accordant.document.status import EXIT_CODES
 from accordant.errors import UsageError
 from accordant.frontend import Compiled, compile_spec_of
-from accordant.pipeline.files.modules import module_of
-from accordant.pipeline.simulation.constants import constants_of
-from accordant.pipeline.upgrades.mixed_versions import for_traces
+from accordant.pipeline.files import module_of
+from accordant.pipeline.simulation import constants_of
+from accordant.pipeline.upgrades import for_traces
 from accordant.report import render
 from accordant.report.html.document import Execution, Spec
 from accordant.report.html.file import PageFile, page_file

@@ -24,7 +24,7 @@ from accordant_runtime.load import load
 from accordant_runtime.storage.directory import DirectoryInUse, DirectoryLock
 
 from accordant.options.kinds import sizes_of
-lazy from accordant.pipeline.upgrades.stored_state import StoredStateCheck
+lazy from accordant.pipeline.audit import StoredStateCheck
 
 
 class Order(msgspec.Struct, frozen=True):

@@ -9,9 +9,8 @@ from collections.abc import Collection, Iterator, Sequence
 from collections.abc import Set as AbstractSet
 
 from accordant.conformance.audit.clauses import Unevaluable
-from accordant.finite.fast.bounds import contributes, interval, prefixed
-from accordant.finite.fast.joins import parts_of
-from accordant.finite.fast.normal_form import Normalizer
+from accordant.finite.domains import Normalizer, contributes, interval, prefixed
+from accordant.finite.fast import parts_of
 from accordant.model.term import (
     And,
     Apply,

@@ -23,10 +23,7 @@ from msgspec.structs import replace
 from accordant.conformance.audit.anchors import Anchors
 from accordant.conformance.audit.clauses import Unevaluable
 from accordant.conformance.audit.tables import Tables
-from accordant.finite.domains.collections import computed_sorts
-from accordant.finite.domains.order import Order
-from accordant.finite.domains.rigid import rigid_structure
-from accordant.finite.structure import Structure, Value
+from accordant.finite.domains import Order, Structure, Value, computed_sorts, rigid_structure
 from accordant.model.sorts import OpaqueSort, OrderedSort, QuorumSort, RoleSort, SetSort
 from accordant.model.term import INT, Sort, Symbol, Term, Var, subterms, symbols_of
 

@@ -14,7 +14,7 @@ from accordant.conformance.audit.carriers import Further
 from accordant.conformance.audit.clauses import Unevaluable
 from accordant.conformance.audit.tables import Tables
 from accordant.conformance.shared import decoded
-from accordant.finite.structure import Value
+from accordant.finite.domains import Value
 from accordant.model.layout import StoredMap, VariableLayout, leaves, symbols_in
 from accordant.model.term import BOOL, INT, Sort, Symbol
 

@@ -11,7 +11,7 @@ from accordant.conformance.abstraction import Unnamed
 from accordant.conformance.audit.carriers import Further
 from accordant.conformance.audit.clauses import Clause
 from accordant.conformance.audit.tables import Tables
-from accordant.finite.structure import Row, Value
+from accordant.finite.domains import Row, Value
 from accordant.model.formulas.forms import Names
 from accordant.model.layout import flat_text, leaves
 from accordant.model.term import (

@@ -16,11 +16,8 @@ from accordant.conformance.audit.counters import with_successors
 from accordant.conformance.audit.offences import MOST, Offence, RowNames
 from accordant.conformance.audit.sparse import Sparse
 from accordant.conformance.audit.tables import Tables
-from accordant.finite.fast.compiled import Program, known_sizes
-from accordant.finite.fast.indexes import Indexes
-from accordant.finite.fast.large_tables import RowsFirst
-from accordant.finite.fast.normal_form import Normalizer
-from accordant.finite.structure import Row, Structure
+from accordant.finite.domains import Normalizer, Row, Structure
+from accordant.finite.fast import Indexes, Program, RowsFirst, known_sizes
 from accordant.model.term import Term, Var, exists, negation, subterms, symbols_of
 
 

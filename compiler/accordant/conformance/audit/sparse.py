@@ -10,7 +10,7 @@ from functools import reduce
 
 from accordant.conformance.audit.clauses import Unevaluable
 from accordant.conformance.audit.tables import Tables
-from accordant.finite.fast.normal_form import Normalizer
+from accordant.finite.domains import Normalizer
 from accordant.model.formulas.forms import instantiate, rebuild, replace, transform
 from accordant.model.formulas.tags import blank_of
 from accordant.model.term import (

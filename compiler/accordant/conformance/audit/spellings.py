@@ -7,7 +7,7 @@ from collections.abc import Collection
 
 from accordant_runtime.services.spellings.splitting import split
 
-from accordant.finite.structure import Value
+from accordant.finite.domains import Value
 from accordant.model.term import Sort
 
 

@@ -14,7 +14,7 @@ from accordant_runtime.contract import Message, Module, Role
 from accordant.conformance.abstraction import field_values
 from accordant.conformance.audit.spellings import Spellings
 from accordant.conformance.audit.values import Values, parts_of
-from accordant.finite.structure import Row
+from accordant.finite.domains import Row
 from accordant.model.layout import (
     Flat,
     History,

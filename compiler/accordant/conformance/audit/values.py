@@ -10,7 +10,7 @@ from accordant_runtime.types import Types
 
 from accordant.conformance.abstraction import Unnamed, field_values
 from accordant.conformance.audit.spellings import Spellings
-from accordant.finite.structure import Row, Value
+from accordant.finite.domains import Row, Value
 from accordant.model.layout import Flat, Leaf, Product, Variant, leaves
 from accordant.model.sorts import EnumSort, ListSort, MapSort, OpaqueSort, OrderedSort
 from accordant.model.system import Model

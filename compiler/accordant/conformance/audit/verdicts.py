@@ -35,7 +35,7 @@ from accordant.conformance.audit.offences import Offence
 from accordant.conformance.audit.search import Searches
 from accordant.conformance.audit.tables import Tables
 from accordant.deadline import OutOfTime, limited, time_left
-from accordant.finite.structure import Value
+from accordant.finite.domains import Value
 from accordant.model.formulas.forms import instantiate, transform
 from accordant.model.term import (
     BOOL,

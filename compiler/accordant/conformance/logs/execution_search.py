@@ -29,7 +29,7 @@ from accordant.conformance.logs.system import System
 from accordant.conformance.logs.unsynced import Changes, Unsynced, rolled_back
 from accordant.conformance.logs.values import Anonymous
 from accordant.conformance.logs.variables import assignment, candidates
-from accordant.finite.domains.integers import OTHER
+from accordant.finite.domains import OTHER
 from accordant.model.sorts import OrderedSort
 from accordant.model.term import Var
 

@@ -15,8 +15,7 @@ from accordant.conformance.logs.handlers import Handler
 from accordant.conformance.logs.moves import Due, Move, State
 from accordant.conformance.logs.system import System
 from accordant.conformance.logs.unsynced import Changes
-from accordant.finite.domains.integers import OTHER, lookup
-from accordant.finite.structure import Row
+from accordant.finite.domains import OTHER, Row, lookup
 from accordant.model.layout import (
     FieldLayout,
     Flat,

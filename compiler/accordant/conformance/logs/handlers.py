@@ -13,7 +13,7 @@ from accordant_runtime.types import Types
 from msgspec.structs import replace
 
 from accordant.conformance.actions import event_shapes, trigger_name
-from accordant.finite.runs.sweeps import ghosts
+from accordant.finite.runs import ghosts
 from accordant.model import system
 from accordant.model.formulas import forms
 from accordant.model.formulas.substitute import substitute

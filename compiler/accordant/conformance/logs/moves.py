@@ -28,8 +28,8 @@ from accordant.conformance.logs.system import System
 from accordant.conformance.logs.unsynced import Unsynced
 from accordant.conformance.logs.values import Anonymous, Context, product
 from accordant.conformance.logs.variables import assignment
-from accordant.finite.steps.stepping import Change
-from accordant.finite.structure import Row
+from accordant.finite.domains import Row
+from accordant.finite.steps import Change
 from accordant.model.layout import Leaf, symbols_in
 from accordant.model.sorts import SetSort
 from accordant.model.system import Effect

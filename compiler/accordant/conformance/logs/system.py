@@ -20,8 +20,7 @@ from accordant.conformance.logs.spool import Spool, Store
 from accordant.conformance.logs.unsynced import Losable
 from accordant.conformance.logs.values import Values, successors
 from accordant.conformance.logs.variables import declared
-from accordant.finite.steps.stepping import Change
-from accordant.finite.steps.successors import Machine
+from accordant.finite.steps import Change, Machine
 from accordant.model.layout import symbols_in
 from accordant.model.sorts import OrderedSort
 from accordant.model.system import Crashed, Model

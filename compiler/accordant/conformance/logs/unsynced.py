@@ -17,11 +17,9 @@ from accordant.conformance.logs.handlers import Handler
 from accordant.conformance.logs.network import Packet
 from accordant.conformance.logs.nodes import Logged
 from accordant.conformance.logs.spool import Spool, Store
-from accordant.finite.domains.integers import lookup
-from accordant.finite.runs.mutable_state import LiveState
-from accordant.finite.steps.stepping import Change
-from accordant.finite.steps.successors import Machine
-from accordant.finite.structure import Row, Structure
+from accordant.finite.domains import Row, Structure, lookup
+from accordant.finite.runs import LiveState
+from accordant.finite.steps import Change, Machine
 from accordant.model.term import BOOL, Symbol
 
 type Changes = Mapping[Symbol, Change]

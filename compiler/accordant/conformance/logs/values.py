@@ -20,8 +20,7 @@ from typing import Any, NamedTuple
 from accordant.conformance.abstraction import Abstraction, Rows, Unnamed
 from accordant.conformance.logs.events import MISSING, Line
 from accordant.conformance.logs.spool import CHUNK, Spool, Store
-from accordant.finite.domains.integers import OTHER
-from accordant.finite.structure import Row
+from accordant.finite.domains import OTHER, Row
 from accordant.model.layout import Flat, Leaf, Product, leaves
 from accordant.model.sorts import ListSort, MapSort, OpaqueSort, OrderedSort, SetSort
 from accordant.model.system import Model

@@ -8,9 +8,8 @@ from accordant_runtime.contract import NodeId
 
 from accordant.conformance.abstraction import Rows, is_phase
 from accordant.conformance.logs.values import Context, Values
-from accordant.finite.domains.integers import lookup
-from accordant.finite.steps.stepping import Change
-from accordant.finite.structure import Row, Structure
+from accordant.finite.domains import Row, Structure, lookup
+from accordant.finite.steps import Change
 from accordant.model.layout import (
     Flat,
     Leaf,

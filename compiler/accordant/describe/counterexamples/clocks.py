@@ -4,8 +4,8 @@ from collections.abc import Iterator
 from decimal import Decimal, localcontext
 from typing import cast
 
-from accordant.finite.domains.naming import Naming
-from accordant.finite.structure import Structure
+from accordant.finite.domains import Structure
+from accordant.finite.reference import Naming
 from accordant.model.layout import leaves
 from accordant.model.system import Model
 

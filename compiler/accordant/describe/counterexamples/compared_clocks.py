@@ -8,12 +8,11 @@ from collections.abc import Container
 from itertools import islice, product
 from typing import Final, cast
 
-from accordant.finite.structure import Structure
+from accordant.finite.domains import Structure
 from accordant.model.system import Model
 from accordant.model.term import INT
-from accordant.modelcheck.instances.initial_states import clock_starts, with_clocks_at
-from accordant.modelcheck.replay import chosen, take, violations, with_positions
-from accordant.modelcheck.untimed import Retiming
+from accordant.modelcheck.executions import Retiming, chosen, take, violations, with_positions
+from accordant.modelcheck.instances import clock_starts, with_clocks_at
 from accordant.verdict import Reachable, Step, Trace
 
 _LATER: Final = 10**10

@@ -19,12 +19,10 @@ from accordant.describe.counterexamples.links import duplicated
 from accordant.describe.counterexamples.states import Change, Painter, added, call, changes
 from accordant.describe.counterexamples.variables import bound_value
 from accordant.document.common import Call
-from accordant.finite.domains.integers import has_integers
-from accordant.finite.domains.naming import Naming
-from accordant.finite.evaluate import evaluate
-from accordant.finite.runs.histories import value_text
-from accordant.finite.steps.successors import apply, machine
-from accordant.finite.structure import Row, Structure, Value
+from accordant.finite.domains import Row, Structure, Value, has_integers
+from accordant.finite.reference import Naming, evaluate
+from accordant.finite.runs import value_text
+from accordant.finite.steps import apply, machine
 from accordant.model.bookkeeping import unnumbered
 from accordant.model.clocks import NANOSECONDS, REAL_TIME
 from accordant.model.layout import Flat, flat_text, symbols_in
@@ -45,7 +43,7 @@ from accordant.model.system import (
     TimedOut,
 )
 from accordant.model.term import Symbol, Var, free_variables, symbols_of
-from accordant.modelcheck.armed import disarmed_by_crashes
+from accordant.modelcheck.executions import disarmed_by_crashes
 from accordant.report.text.calls import call_arrow, call_node, call_text
 from accordant.report.text.sequence_diagram import Event, diagram, lasso_marks
 from accordant.verdict import Counterexample, Endless, Reachable, Step, Trace

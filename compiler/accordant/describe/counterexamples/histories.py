@@ -3,9 +3,9 @@
 from collections.abc import Iterator, Mapping
 
 from accordant.document.proofs import Operation
-from accordant.finite.domains.naming import Naming
-from accordant.finite.runs.histories import History, Signal, signal_text
-from accordant.finite.steps.successors import machine
+from accordant.finite.reference import Naming
+from accordant.finite.runs import History, Signal, signal_text
+from accordant.finite.steps import machine
 from accordant.model.system import Linearizability, Model
 from accordant.model.term import Sort
 from accordant.report.text.instances import operation_text

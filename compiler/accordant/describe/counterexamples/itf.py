@@ -26,10 +26,9 @@ from typing import Any, assert_never, cast
 from accordant.describe.counterexamples.clocks import deadlines, readings
 from accordant.describe.counterexamples.executions import shown_steps
 from accordant.describe.counterexamples.states import Painter, map_keys, value_at
-from accordant.finite.domains.naming import set_rows
-from accordant.finite.operations import rank
-from accordant.finite.steps.successors import apply
-from accordant.finite.structure import Row, Structure, Value
+from accordant.finite.domains import Row, Structure, Value, rank
+from accordant.finite.reference import set_rows
+from accordant.finite.steps import apply
 from accordant.model import layout
 from accordant.model.sorts import IntegerSort, ListSort, MapSort, SetSort
 from accordant.model.system import Model

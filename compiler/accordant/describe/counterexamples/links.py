@@ -10,10 +10,10 @@ from msgspec.structs import replace
 
 from accordant.describe.counterexamples.compared_clocks import dependent_step
 from accordant.describe.counterexamples.stronger_links import is_violated_under
-from accordant.finite.domains.naming import Naming
-from accordant.finite.steps.successors import machine
-from accordant.finite.structure import Row, Structure, Value
-from accordant.finite.unbounded import Unbounded
+from accordant.finite import Unbounded
+from accordant.finite.domains import Row, Structure, Value
+from accordant.finite.reference import Naming
+from accordant.finite.steps import machine
 from accordant.model.claims import assertions_of
 from accordant.model.layout import symbols_in
 from accordant.model.system import (
@@ -27,9 +27,15 @@ from accordant.model.system import (
     TimedOut,
 )
 from accordant.model.term import Sort, Symbol, Var
-from accordant.modelcheck.armed import unarmed_step, with_armed_timers
-from accordant.modelcheck.replay import take, violations, with_positions
-from accordant.modelcheck.untimed import Retiming, with_arming
+from accordant.modelcheck.executions import (
+    Retiming,
+    take,
+    unarmed_step,
+    violations,
+    with_armed_timers,
+    with_arming,
+    with_positions,
+)
 from accordant.report.text.instances import listed
 from accordant.verdict import Reachable, Step, Trace
 

@@ -5,12 +5,11 @@ from itertools import islice
 
 from accordant.describe.counterexamples.calls import part_of
 from accordant.describe.counterexamples.executions import shown_steps
-from accordant.finite.steps.priority import event_fields
-from accordant.finite.steps.successors import machine
-from accordant.finite.structure import Structure, Value
+from accordant.finite.domains import Structure, Value
+from accordant.finite.steps import event_fields, machine
 from accordant.model.system import Action, Model
 from accordant.model.term import Var
-from accordant.modelcheck.replay import take, violations
+from accordant.modelcheck.executions import take, violations
 from accordant.verdict import Reachable, Step, Trace
 
 _NOTES = {

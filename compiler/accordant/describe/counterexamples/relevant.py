@@ -18,9 +18,8 @@ from accordant.describe.counterexamples.variables import written_instance
 from accordant.describe.proofs.graph import claim_text
 from accordant.diagnostics import Span
 from accordant.document.common import Witness
-from accordant.finite.evaluate import evaluate
-from accordant.finite.slicing import Cell, slice_of
-from accordant.finite.structure import Structure, Value
+from accordant.finite.domains import Structure, Value
+from accordant.finite.reference import Cell, evaluate, slice_of
 from accordant.model.clocks import stamp_symbol
 from accordant.model.sorts import OpaqueSort
 from accordant.model.system import Model

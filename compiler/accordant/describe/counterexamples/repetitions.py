@@ -7,10 +7,9 @@ from typing import Final
 
 from accordant.describe.counterexamples.executions import step_numbers
 from accordant.describe.counterexamples.states import Painter
-from accordant.finite.evaluate import evaluate
-from accordant.finite.slicing import Cell
-from accordant.finite.steps.successors import apply
-from accordant.finite.structure import Row, Structure
+from accordant.finite.domains import Row, Structure
+from accordant.finite.reference import Cell, evaluate
+from accordant.finite.steps import apply
 from accordant.model.term import Symbol, symbols_of
 from accordant.verdict import Reachable
 

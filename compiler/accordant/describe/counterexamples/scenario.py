@@ -9,13 +9,11 @@ from accordant.describe.counterexamples.calls import CallEvent
 from accordant.describe.counterexamples.clocks import readings
 from accordant.describe.counterexamples.executions import StepText, describe_step, other_outputs
 from accordant.describe.counterexamples.states import Painter, added, changes
-from accordant.finite.domains.clock_taint import timed_parameters, timed_symbols
-from accordant.finite.domains.naming import Naming
-from accordant.finite.evaluate import evaluate
-from accordant.finite.structure import Row, Structure
+from accordant.finite.domains import Row, Structure, timed_parameters, timed_symbols
+from accordant.finite.reference import Naming, evaluate
 from accordant.model.system import Model, Ticked
 from accordant.model.term import exists
-from accordant.modelcheck.interactive import Offer
+from accordant.modelcheck.explore import Offer
 from accordant.verdict import Step, Trace
 
 _TOO_LONG = re.compile(r"-?\b\d{19,}\b")

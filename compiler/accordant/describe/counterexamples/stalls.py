@@ -7,8 +7,8 @@ from accordant.describe.counterexamples.executions import describe_steps
 from accordant.describe.counterexamples.links import does_nothing, never_resent
 from accordant.model.system import Eventuality, Model, Received, Ticked, TimedOut
 from accordant.verdict import Reachable
-lazy from accordant.finite.unbounded import needed_sorts
-lazy from accordant.modelcheck.instances.scope import drawn_sorts
+lazy from accordant.finite import needed_sorts
+lazy from accordant.modelcheck.sizes import drawn_sorts
 
 
 def _listed(names: Iterable[str]) -> str:

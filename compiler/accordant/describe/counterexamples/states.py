@@ -14,15 +14,9 @@ from msgspec.structs import replace
 
 from accordant.describe.counterexamples import task_states
 from accordant.describe.counterexamples.clocks import deadlines, readings
-from accordant.finite.domains.collections import Range
-from accordant.finite.domains.integers import OTHER, lookup
-from accordant.finite.domains.naming import Naming
-from accordant.finite.domains.set_quorums import Pair, Pairs
-from accordant.finite.evaluate import carrier, evaluate
-from accordant.finite.operations import rank
-from accordant.finite.slicing import Cell
-from accordant.finite.steps.successors import initial_structure
-from accordant.finite.structure import Row, Structure, Value
+from accordant.finite.domains import OTHER, Pair, Pairs, Range, Row, Structure, Value, lookup, rank
+from accordant.finite.reference import Cell, Naming, carrier, evaluate
+from accordant.finite.steps import initial_structure
 from accordant.model.formulas.forms import Names
 from accordant.model.formulas.membership import only_of_sets
 from accordant.model.formulas.tags import padded

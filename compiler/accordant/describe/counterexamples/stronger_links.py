@@ -15,8 +15,8 @@ from accordant.frontend import compile_source
 from accordant.heuristics import heuristic
 from accordant.model.claims import assertions_of
 from accordant.model.system import Model
-from accordant.modelcheck.novelty.search import NoveltySearch
-from accordant.native.build import using_cores
+from accordant.modelcheck.bugs import NoveltySearch
+from accordant.native import using_cores
 from accordant.verdict import Reachable
 
 _NETWORK: Final = re.compile(r"(?m)^network\b([^#\n]*)")

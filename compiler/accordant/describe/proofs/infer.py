@@ -7,11 +7,11 @@ from accordant.describe.proofs.verify import verification
 from accordant.describe.spellings.advice import spelling_advice
 from accordant.document.proofs import Inference, Lemma
 from accordant.frontend import Compiled
-from accordant.prove.lemmas.declaration import claims, text_of
+from accordant.prove.lemmas import claims, text_of
 from accordant.report.text.infer import notes
 from accordant.verdict import Proved, Report
 lazy from accordant.describe.counterexamples.executions import counterexample_text
-lazy from accordant.inference.find import Found
+lazy from accordant.inference import Found
 
 
 def inference(one: Compiled, found: Found, failed: Report | None) -> Inference:

@@ -9,7 +9,7 @@ from msgspec.structs import replace
 from accordant.describe.common import command
 from accordant.describe.proofs.liveness_proof import name_of
 from accordant.document.proofs import Suggestion, UnshownProgress
-from accordant.inference.printing.declare import folded
+from accordant.inference.printing import folded
 from accordant.model.system import Model
 from accordant.verdict import Cause, EventualityResult, Gap, OutlineStep, Unknown
 

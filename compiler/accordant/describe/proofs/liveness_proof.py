@@ -12,8 +12,8 @@ from accordant.model.term import Apply, Symbol, symbols_of
 from accordant.verdict import Counterexample, LivenessProof, OutlineStep, Refuted
 lazy from accordant.describe.counterexamples.executions import describe_step
 lazy from accordant.describe.counterexamples.states import Painter, stated
-lazy from accordant.finite.evaluate import evaluate
-lazy from accordant.inference.printing.declare import folded
+lazy from accordant.finite.reference import evaluate
+lazy from accordant.inference.printing import folded
 lazy from accordant.model.fairness import pending_symbol
 lazy from accordant.model.liveness.additions import extended
 lazy from accordant.model.liveness.names import as_written

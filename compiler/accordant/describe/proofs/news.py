@@ -2,7 +2,7 @@
 
 from collections.abc import Callable
 
-from accordant.prove.observer import News
+from accordant.prove.obligations import News
 lazy from accordant.describe.proofs.next_line import early_note
 
 

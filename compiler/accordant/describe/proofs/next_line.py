@@ -9,7 +9,7 @@ from contextlib import suppress
 from typing import Final
 
 from accordant.describe.counterexamples.calls import title
-from accordant.finite.evaluate import TooManyIntegers, evaluate
+from accordant.finite.reference import TooManyIntegers, evaluate
 from accordant.heuristics import optional
 from accordant.model.bookkeeping import is_bookkeeping
 from accordant.model.system import Action, Assertion, Branch, Model, Property
@@ -23,12 +23,11 @@ from accordant.model.term import (
     free_variables,
     symbols_of,
 )
-from accordant.prove.splitting import conjuncts_of
+from accordant.prove import conjuncts_of
 from accordant.report.text.instances import a_few
 from accordant.verdict import Obligation, ObligationResult, OpenPart, Refuted
-lazy from accordant.inference.printing.formulas import FormulaPrinter
-lazy from accordant.inference.printing.values import Inexpressible
-lazy from accordant.inference.printing.variables import name_variables
+lazy from accordant.inference.language import Inexpressible
+lazy from accordant.inference.printing import FormulaPrinter, name_variables
 
 _OWN_WORDS: Final = re.compile(r"\b(?:[a-z]|iff)\b")
 """The words that the printer uses for columns without a name."""

@@ -28,7 +28,7 @@ from accordant.model.layout import symbols_in
 from accordant.model.system import Axiom, Eventuality, Linearizability, Model, Possibility
 from accordant.model.term import Symbol, symbols_of
 from accordant.model.text import show_condition
-from accordant.prove.stopped_checks import LONG_LOOK
+from accordant.prove import LONG_LOOK
 from accordant.report.text.instances import MONOTONE, deep_text, seen, skipped
 from accordant.report.text.outlines import outline_of
 from accordant.report.text.plurals import plural
@@ -74,9 +74,9 @@ lazy from accordant.describe.counterexamples.stalls import bounds, why_stalled
 lazy from accordant.describe.counterexamples.stuck_rows import stuck_rows
 lazy from accordant.describe.proofs.liveness_advice import unshown_progress
 lazy from accordant.describe.proofs.profile import profile_of
-lazy from accordant.modelcheck.alternatives import kind
-lazy from accordant.prove.encoding.fragment import alternation_cycles
-lazy from accordant.prove.hypotheses.used_assumptions import work_of
+lazy from accordant.modelcheck.bugs import kind
+lazy from accordant.prove.encoding import alternation_cycles
+lazy from accordant.prove.hypotheses import work_of
 
 _SHOWING = "the description of a counterexample"
 _SETTLES = "that settles for less: a pass in this small instance says nothing about larger ones"

@@ -11,12 +11,12 @@ from functools import lru_cache
 
 from accordant.deadline import allowance
 from accordant.diagnostics import Span
-from accordant.finite.evaluate import evaluate
+from accordant.finite.reference import evaluate
 from accordant.model.system import Model
 from accordant.model.term import Term
 from accordant.verdict import Counterexample, Report
-lazy from accordant.inference.derived.flow import Flow
-lazy from accordant.inference.derived.lasting import lasting_outlines
+lazy from accordant.inference import lasting_outlines
+lazy from accordant.inference.derived import Flow
 
 _WORK = 10.0
 """The most work for restating the outlines of a model."""

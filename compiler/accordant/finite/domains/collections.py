@@ -17,7 +17,7 @@ from itertools import product
 from math import prod
 from typing import Any, Final, cast
 
-from accordant.finite.structure import OTHER, Row, Structure, Value
+from accordant.finite.domains.structure import OTHER, Row, Structure, Value
 from accordant.model.layout import Flat, Leaf, Product, leaves
 from accordant.model.sorts import ListSort, MapSort
 from accordant.model.system import Model

@@ -5,7 +5,7 @@ from collections.abc import Set as AbstractSet
 from typing import assert_never
 
 from accordant.finite.domains.order import Order
-from accordant.finite.structure import Row, Structure, Value
+from accordant.finite.domains.structure import Row, Structure, Value
 from accordant.model.sorts import (
     EnumSort,
     IntegerSort,

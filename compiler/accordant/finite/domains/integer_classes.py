@@ -8,7 +8,7 @@ points-to analysis. Inference joins more classes, by overriding `_flow` and `_co
 
 from collections.abc import Collection, Hashable, Iterable, Iterator
 
-from accordant.finite.fast.bounds import contributes
+from accordant.finite.domains.bounds import contributes
 from accordant.model.clocks import is_clock
 from accordant.model.system import Action, Model, Update
 from accordant.model.term import (

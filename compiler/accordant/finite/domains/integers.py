@@ -27,9 +27,9 @@ from accordant.finite.domains.collections import (
     stored_collections,
     values_inside,
 )
-from accordant.finite.fast.probes import generalised, is_key_probe, probe_names
-from accordant.finite.structure import OTHER as OTHER
-from accordant.finite.structure import Row, Structure, Value
+from accordant.finite.domains.probes import generalised, is_key_probe, probe_names
+from accordant.finite.domains.structure import OTHER as OTHER
+from accordant.finite.domains.structure import Row, Structure, Value
 from accordant.model.sorts import OrderedSort
 from accordant.model.system import Action, Forged, Model, Property, Requested, Ticked, TimedOut
 from accordant.model.term import (

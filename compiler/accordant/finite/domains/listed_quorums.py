@@ -2,7 +2,7 @@
 
 from functools import lru_cache
 
-from accordant.finite.fast.normal_form import Normalizer
+from accordant.finite.domains.normal_form import Normalizer
 from accordant.model.formulas.membership import mentioned
 from accordant.model.formulas.substitute import bound_variables
 from accordant.model.system import Model, QuorumLayout

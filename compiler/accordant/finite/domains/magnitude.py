@@ -1,6 +1,6 @@
 """The values at which a random execution stops, since code may let them grow exponentially."""
 
-from accordant.finite.structure import Value
+from accordant.finite.domains.structure import Value
 
 _BITS, _ELEMENTS = 256, 256
 """The size of the largest integer, and of the longest list, that a random execution stores."""

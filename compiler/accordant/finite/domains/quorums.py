@@ -6,7 +6,7 @@ from itertools import combinations
 from math import comb
 from typing import Any, assert_never
 
-from accordant.finite.structure import Value
+from accordant.finite.domains.structure import Value
 from accordant.model.system import (
     Arithmetic,
     Boolean,

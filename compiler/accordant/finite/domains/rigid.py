@@ -6,13 +6,13 @@ from itertools import combinations, pairwise
 from typing import assert_never, cast
 
 from accordant.finite.domains.collections import Lists, shape_rows, shape_size, with_ranges
+from accordant.finite.domains.counted_quorums import Met
 from accordant.finite.domains.growth import member_rows
 from accordant.finite.domains.integers import canonical, integer_range
 from accordant.finite.domains.listed_quorums import listed
 from accordant.finite.domains.quorums import quorum_sets
 from accordant.finite.domains.set_quorums import LISTED, PairRows, Pairs
-from accordant.finite.fast.counted_quorums import Met
-from accordant.finite.structure import Row, Structure, Value
+from accordant.finite.domains.structure import Row, Structure, Value
 from accordant.model.layout import Flat
 from accordant.model.sorts import (
     EnumSort,

@@ -14,7 +14,7 @@ from typing import Any, Literal
 from msgspec import Struct
 
 from accordant.finite.domains.quorums import evaluate_condition
-from accordant.finite.structure import Row, Value
+from accordant.finite.domains.structure import Row, Value
 from accordant.model.system import QuorumLayout
 
 LISTED = 6

@@ -3,8 +3,8 @@
 from collections.abc import Collection
 
 from accordant.finite.domains.collections import renewed, values_inside
-from accordant.finite.fast.counted_quorums import is_met
-from accordant.finite.structure import Structure, Value
+from accordant.finite.domains.counted_quorums import is_met
+from accordant.finite.domains.structure import Structure, Value
 from accordant.model.term import Sort
 
 

@@ -3,9 +3,7 @@
 from collections.abc import Iterable, Iterator, Sequence, Set
 from dataclasses import dataclass
 
-from accordant.finite.domains.integers import sources
-from accordant.finite.fast.bounds import Span, interval, prefixed, spans
-from accordant.finite.fast.probes import is_key_probe
+from accordant.finite.domains import Span, interval, is_key_probe, prefixed, sources, spans
 from accordant.model.term import INT, Sort, Symbol, Term, Var, free_variables
 
 

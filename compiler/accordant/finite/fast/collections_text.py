@@ -3,7 +3,18 @@
 from collections.abc import Sequence
 from typing import Protocol, assert_never
 
-from accordant.finite.fast.bounds import Span
+from accordant.finite.domains import (
+    OTHER,
+    Span,
+    at,
+    get,
+    is_prefix,
+    members,
+    plus,
+    prefixes,
+    rank,
+    sliced,
+)
 from accordant.finite.fast.candidates import (
     Blank,
     Carrier,
@@ -17,8 +28,6 @@ from accordant.finite.fast.candidates import (
     Several,
     Source,
 )
-from accordant.finite.operations import at, get, is_prefix, members, plus, prefixes, rank, sliced
-from accordant.finite.structure import OTHER
 from accordant.model.term import INT, Operation, Sort, Symbol, Term, Var
 
 

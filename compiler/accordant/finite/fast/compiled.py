@@ -8,11 +8,19 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any, assert_never
 
-from accordant.finite.domains.collections import collection_sorts
-from accordant.finite.domains.integers import is_keyed, lookup
+from accordant.finite.domains import (
+    Structure,
+    Value,
+    collection_sorts,
+    count_text,
+    is_counted,
+    is_keyed,
+    join,
+    lookup,
+    members,
+)
 from accordant.finite.fast.candidates import Source
 from accordant.finite.fast.collections_text import operation_text, values_text
-from accordant.finite.fast.counted_quorums import count_text, is_counted
 from accordant.finite.fast.indexes import Indexes
 from accordant.finite.fast.joins import (
     INFINITE,
@@ -21,9 +29,7 @@ from accordant.finite.fast.joins import (
     Planner,
     Rows,
 )
-from accordant.finite.fast.plans import Body, Pattern, Plan, Search
-from accordant.finite.operations import join, members
-from accordant.finite.structure import Structure, Value
+from accordant.finite.fast.plans import Body, JoinSearch, Pattern, Plan
 from accordant.model.system import Model
 from accordant.model.term import (
     BOOL,
@@ -303,7 +309,7 @@ class Program(Plan):
 
     # --- searches -----------------------------------------------------------------------
 
-    def _continues_elsewhere(self, search: Search) -> bool:
+    def _continues_elsewhere(self, search: JoinSearch) -> bool:
         if search.loops < _MAX_LOOPS:
             return False
         name = self._fresh("q")
@@ -338,17 +344,19 @@ class Program(Plan):
         self._functions.extend([f"def {call}:", *lines])
         return call
 
-    def _require(self, search: Search, tests: Sequence[str]) -> None:
+    def _require(self, search: JoinSearch, tests: Sequence[str]) -> None:
         search.emit(f"if not ({' and '.join(tests)}):")
         search.emit(f"    {search.fail}")
 
-    def _each_value(self, search: Search, variable: Var, source: Source, flag: Var | None) -> None:
+    def _each_value(
+        self, search: JoinSearch, variable: Var, source: Source, flag: Var | None
+    ) -> None:
         elements = values_text(self, source)
         if flag is not None:
             elements = f"({elements} if {self.name(flag)} else {elements}[:1])"
         search.loop(f"for {self.name(variable)} in {elements}:")
 
-    def _each_row(self, search: Search, rows: Rows, pattern: Pattern) -> None:
+    def _each_row(self, search: JoinSearch, rows: Rows, pattern: Pattern) -> None:
         symbol, target = rows.symbol, _target(pattern)
         if rows.keys:
             key = self._index_key(rows.columns, rows.keys)
@@ -360,7 +368,7 @@ class Program(Plan):
             source = f"{self.function(symbol)}.items()"
         search.loop(f"for {target} in {source}:")
 
-    def _each_other(self, search: Search, others: Others, pattern: Pattern) -> None:
+    def _each_other(self, search: JoinSearch, others: Others, pattern: Pattern) -> None:
         """The rows are grouped by value, so the excluded value is skipped at once."""
         table = self.index(others.symbol, (*others.keys, len(others.columns)))
         key, rows = self._fresh("k"), self._fresh("b")
@@ -371,13 +379,13 @@ class Program(Plan):
         self._require(search, [f"{found} != {self.expression(others.value)}", *tests])
         search.loop(f"for {_target((*pattern, None))} in {rows}:")
 
-    def _each_member(self, search: Search, whole: Term) -> str:
+    def _each_member(self, search: JoinSearch, whole: Term) -> str:
         row = self._fresh("w")
         search.loop(f"for {row} in {self.constant(members)}({self.expression(whole)}):")
         return row
 
     def _each_solution(
-        self, search: Search, inputs: Sequence[Var], row: Sequence[str], body: Body
+        self, search: JoinSearch, inputs: Sequence[Var], row: Sequence[str], body: Body
     ) -> None:
         yields, self.yields = self.yields, True
         call = self._define(inputs, body(f"yield {_target(row)}"))
@@ -387,7 +395,7 @@ class Program(Plan):
     def _return_row(self, row: Sequence[Var]) -> list[str]:
         return [f"return {self._row(row)}"]
 
-    def _take_row(self, search: Search, call: str, variables: Sequence[Var]) -> None:
+    def _take_row(self, search: JoinSearch, call: str, variables: Sequence[Var]) -> None:
         names = [self.name(variable) for variable in variables]
         search.emit(f"row = {call}")
         known = [f"row[{i}] == {names[i]}" for i, v in enumerate(variables) if v in search.bound]

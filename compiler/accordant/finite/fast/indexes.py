@@ -9,9 +9,8 @@ from collections.abc import Iterable, Mapping
 from collections.abc import Set as AbstractSet
 from typing import cast
 
-from accordant.finite.domains.order import Order, OrderTable
+from accordant.finite.domains import Order, OrderTable, Row, Value
 from accordant.finite.fast.rows import LiveFunction, LiveRelation, Table, insert, remove
-from accordant.finite.structure import Row, Value
 from accordant.model.term import Symbol
 
 

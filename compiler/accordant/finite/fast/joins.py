@@ -11,10 +11,7 @@ from dataclasses import dataclass
 from math import prod
 from typing import assert_never
 
-from accordant.finite.domains.integers import is_keyed
-from accordant.finite.fast.bounds import interval, prefixed
-from accordant.finite.fast.counted_quorums import is_counted
-from accordant.finite.fast.normal_form import Normalizer
+from accordant.finite.domains import Normalizer, interval, is_counted, is_keyed, prefixed
 from accordant.model.term import (
     BOOL,
     INT,

@@ -4,9 +4,8 @@ from collections.abc import Mapping
 from math import log2
 from typing import Final
 
-from accordant.finite.domains.order import Order
+from accordant.finite.domains import Order, Structure
 from accordant.finite.fast.joins import Planner
-from accordant.finite.structure import Structure
 from accordant.model.term import BOOL, Sort, Symbol, Term
 
 _ENUM: Final = 1e6

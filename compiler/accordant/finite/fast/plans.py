@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import assert_never
 
-from accordant.finite.fast.bounds import contributes
+from accordant.finite.domains import Normalizer, contributes, support, supported
 from accordant.finite.fast.candidates import Candidates, Carrier, Source
 from accordant.finite.fast.joins import (
     Assign,
@@ -26,7 +26,6 @@ from accordant.finite.fast.joins import (
     cost_of_test,
     open_conjuncts,
 )
-from accordant.finite.fast.normal_form import Normalizer, support, supported
 from accordant.model.term import FALSE, TRUE, Join, Sort, Sum, Term, Var, free_variables
 
 _MAX_SPLITS = 4
@@ -55,7 +54,7 @@ class Determined:
 
 
 @dataclass(slots=True)
-class Search:
+class JoinSearch:
     """The state of the code generator at one point of a search.
 
     `outputs` are the variables that `leaf`, the code at a solution, needs. `fail` leaves the
@@ -140,28 +139,30 @@ class Plan(ABC):
         """Write a function with an indented body, and return a call of it."""
 
     @abstractmethod
-    def _require(self, search: Search, tests: Sequence[str]) -> None:
+    def _require(self, search: JoinSearch, tests: Sequence[str]) -> None:
         """Write that a search fails unless all tests hold."""
 
     @abstractmethod
-    def _each_value(self, search: Search, variable: Var, source: Source, flag: Var | None) -> None:
+    def _each_value(
+        self, search: JoinSearch, variable: Var, source: Source, flag: Var | None
+    ) -> None:
         """Open a loop over some values. Where the `flag` is false, the first one is enough."""
 
     @abstractmethod
-    def _each_row(self, search: Search, rows: Rows, pattern: Pattern) -> None:
+    def _each_row(self, search: JoinSearch, rows: Rows, pattern: Pattern) -> None:
         """Open a loop over the rows that have some keys."""
 
     @abstractmethod
-    def _each_other(self, search: Search, others: Others, pattern: Pattern) -> None:
+    def _each_other(self, search: JoinSearch, others: Others, pattern: Pattern) -> None:
         """Open a loop over the arguments at which a function does not have some value."""
 
     @abstractmethod
-    def _each_member(self, search: Search, whole: Term) -> str:
+    def _each_member(self, search: JoinSearch, whole: Term) -> str:
         """Open a loop over the elements or keys of a collection; return the name of the row."""
 
     @abstractmethod
     def _each_solution(
-        self, search: Search, inputs: Sequence[Var], row: Sequence[str], body: Body
+        self, search: JoinSearch, inputs: Sequence[Var], row: Sequence[str], body: Body
     ) -> None:
         """Open a loop over the values that some names have at the solutions of a `body`."""
 
@@ -170,14 +171,14 @@ class Plan(ABC):
         """Return the lines that end a function with a row. Without one it returns false."""
 
     @abstractmethod
-    def _take_row(self, search: Search, call: str, variables: Sequence[Var]) -> None:
+    def _take_row(self, search: JoinSearch, call: str, variables: Sequence[Var]) -> None:
         """Bind variables to the row of such a call, and compare those that are bound with it."""
 
     def _some_row(self, pending: Sequence[Conjunct], unbound: Sequence[Var]) -> str | None:
         """Return a plain look-up that can replace a search, if there is one."""
         return None
 
-    def _continues_elsewhere(self, search: Search) -> bool:
+    def _continues_elsewhere(self, search: JoinSearch) -> bool:
         """Write the rest of a search as a function, if the language allows no further loop."""
         return False
 
@@ -210,7 +211,7 @@ class Plan(ABC):
         """Write a search as a function of `arguments` and return a call of it."""
         lines, fail = list[str](), f"return {self.expression(FALSE)}"
         self.search(
-            Search(pending, unbound, set(arguments), outputs, leaf, fail, lines, 1, end=fail)
+            JoinSearch(pending, unbound, set(arguments), outputs, leaf, fail, lines, 1, end=fail)
         )
         return self._define(arguments, [*lines, f"    {fail}"])
 
@@ -231,7 +232,7 @@ class Plan(ABC):
             return [leaf(summand)]
 
         self.search(
-            Search(pending, unbound, set(free), outputs, found, "continue", lines, 2, loops=1)
+            JoinSearch(pending, unbound, set(free), outputs, found, "continue", lines, 2, loops=1)
         )
         return free, lines
 
@@ -251,7 +252,7 @@ class Plan(ABC):
         """
         self.integers.in_range.update(variables)
         pending, unbound = open_conjuncts(terms, variables, self.normalizer)
-        search = Search(
+        search = JoinSearch(
             pending,
             unbound,
             set(bound),
@@ -268,7 +269,7 @@ class Plan(ABC):
         self.lines.append(self.once)
         self.search(search)
 
-    def search(self, search: Search) -> None:
+    def search(self, search: JoinSearch) -> None:
         """Write the code of a search from the present point on."""
         while True:
             if self._continues_elsewhere(search):
@@ -325,17 +326,17 @@ class Plan(ABC):
                 case _:
                     assert_never(binder)
 
-    def _bind(self, search: Search, variable: Var) -> None:
+    def _bind(self, search: JoinSearch, variable: Var) -> None:
         search.unbound.remove(variable)
         search.bound.add(variable)
 
-    def _test_ready(self, search: Search) -> None:
+    def _test_ready(self, search: JoinSearch) -> None:
         ready = [c.term for c in search.pending if c.free <= search.bound]
         if ready:
             search.pending = [c for c in search.pending if not c.free <= search.bound]
             self._require(search, self._tests(ready))
 
-    def _separate(self, search: Search) -> bool:
+    def _separate(self, search: JoinSearch) -> bool:
         """Turn each connected component without outputs into a separate existence test."""
         groups = components(search.pending, set(search.unbound))
         apart = [
@@ -353,13 +354,13 @@ class Plan(ABC):
             self._require(search, [self._exists(variables, [c.term for c in conjuncts])])
         return True
 
-    def _split(self, search: Search, conjunct: Conjunct, disjuncts: Sequence[Term]) -> None:
+    def _split(self, search: JoinSearch, conjunct: Conjunct, disjuncts: Sequence[Term]) -> None:
         rest = [c for c in search.pending if c is not conjunct]
         for disjunct in disjuncts:
             pending, unbound = open_conjuncts((disjunct,), search.unbound, self.normalizer)
             search.emit(self.once)
             self.search(
-                Search(
+                JoinSearch(
                     [*pending, *rest],
                     unbound,
                     set(search.bound),
@@ -377,14 +378,14 @@ class Plan(ABC):
                 )
             )
 
-    def _gather(self, search: Search, cases: Gather) -> None:
+    def _gather(self, search: JoinSearch, cases: Gather) -> None:
         conjunct = cases.conjunct
         row = [v for v in search.unbound if v in conjunct.free]
         inputs = sorted(conjunct.free & search.bound, key=lambda v: v.name)
 
         def body(leaf: str) -> list[str]:
             lines = list[str]()
-            own = Search([], row, set(inputs), frozenset(row), lambda: [leaf], "", lines, 1)
+            own = JoinSearch([], row, set(inputs), frozenset(row), lambda: [leaf], "", lines, 1)
             self._split(own, conjunct, cases.disjuncts)
             return lines
 
@@ -393,7 +394,7 @@ class Plan(ABC):
         for variable in row:
             self._bind(search, variable)
 
-    def _bind_determined(self, search: Search) -> bool:
+    def _bind_determined(self, search: JoinSearch) -> bool:
         for determined in search.determined:
             if determined.inputs <= search.bound:
                 break
@@ -412,7 +413,7 @@ class Plan(ABC):
                 self._bind(search, variable)
         return True
 
-    def _rows(self, search: Search, rows: Rows | Others) -> None:
+    def _rows(self, search: JoinSearch, rows: Rows | Others) -> None:
         if isinstance(rows, Others) or rows.complete:
             search.pending.remove(rows.conjunct)
         pattern: list[str | None] = []
@@ -436,7 +437,7 @@ class Plan(ABC):
         if again:
             self._require(search, again)
 
-    def _members(self, search: Search, found: Members) -> None:
+    def _members(self, search: JoinSearch, found: Members) -> None:
         row, tests = self._each_member(search, found.whole), []
         for i, column in enumerate(found.columns):
             if isinstance(column, Var) and column in search.unbound and column not in search.locked:

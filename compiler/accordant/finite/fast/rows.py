@@ -9,7 +9,7 @@ from functools import cache
 from operator import itemgetter
 from typing import Any
 
-from accordant.finite.structure import Row, Value
+from accordant.finite.domains import Row, Value
 
 type Bucket = Collection[Row]
 """The distinct rows with one key: a list, or the keys of a dict if there are many."""

@@ -5,9 +5,8 @@ from dataclasses import dataclass
 
 from msgspec.structs import replace
 
-from accordant.finite.domains.collections import first_value
-from accordant.finite.steps.successors import Machine, extend, initial_structure
-from accordant.finite.structure import Row, Structure, Value
+from accordant.finite.domains import Row, Structure, Value, first_value
+from accordant.finite.steps import Machine, extend, initial_structure
 from accordant.model.layout import FieldLayout, Flat
 from accordant.model.sorts import SetSort
 from accordant.model.system import Action, Linearizability, Model, Requested

@@ -17,15 +17,13 @@ from dataclasses import dataclass
 from time import thread_time
 from typing import Any, Final
 
-from accordant.finite.domains.collections import computed_sorts
-from accordant.finite.fast.counted_quorums import is_met
-from accordant.finite.fast.rows import projection
+from accordant.finite.domains import Row, computed_sorts, is_met
+from accordant.finite.fast import projection
 from accordant.finite.runs.journal import Event, Journal
 from accordant.finite.runs.mutable_state import LiveState
 from accordant.finite.runs.triggers import Trigger, triggers, violation
 from accordant.finite.runs.unused_values import widened
-from accordant.finite.steps.successors import Machine
-from accordant.finite.structure import Row
+from accordant.finite.steps import Machine
 from accordant.model.sorts import OpaqueSort
 from accordant.model.term import Symbol, Term, negation, subterms, symbols_of
 
@@ -65,7 +63,7 @@ class _Property:
 
 
 @dataclass(slots=True, eq=False)
-class _Search:
+class _ChangedRowSearch:
     """A trigger, compiled when it first runs. `select` takes its arguments from a row."""
 
     owner: _Property
@@ -83,7 +81,7 @@ class Properties:
         self._names = tuple(names)
         self._patience = patience
         self._properties: list[_Property] = []
-        self._searches: dict[Event, list[_Search]] = {}
+        self._searches: dict[Event, list[_ChangedRowSearch]] = {}
         self._readers: dict[frozenset[Symbol], list[_Property]] = {}
         self._journaling = False
         self._steps = 0
@@ -161,7 +159,7 @@ class Properties:
                 negated = violation(negation(wide), computed)
                 one.exactly = one.holds
             for trigger in triggers(negated, {d.sort for d in model.sorts if d.grows} - computed):
-                search = _Search(one, trigger, projection(trigger.columns))
+                search = _ChangedRowSearch(one, trigger, projection(trigger.columns))
                 self._searches.setdefault(trigger.event, []).append(search)
             one.holds = self._machine.compile(negation(negated)).function
         one.derived = one.incremental = self._journaling = True

@@ -3,8 +3,7 @@
 from collections.abc import Collection, Iterable, Mapping
 from typing import Literal
 
-from accordant.finite.domains.integers import OTHER, lookup
-from accordant.finite.structure import Row, Structure, Value
+from accordant.finite.domains import OTHER, Row, Structure, Value, lookup
 from accordant.model.term import Sort, Symbol
 
 type Event = tuple[Literal["gained", "lost", "put", "new"], Symbol | Sort]

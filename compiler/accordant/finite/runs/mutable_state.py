@@ -10,17 +10,25 @@ and a program keeps nothing of a structure between calls.
 from collections.abc import Mapping, Sequence
 from typing import Any, cast
 
-from accordant.finite.domains.collections import Range
-from accordant.finite.domains.growth import extended, grown_rows
-from accordant.finite.domains.integers import canonical, is_keyed, lookup, repeats_default
-from accordant.finite.domains.order import Order
-from accordant.finite.domains.set_quorums import PairRows, Pairs
-from accordant.finite.fast.counted_quorums import Met
-from accordant.finite.fast.rows import LiveFunction, LiveRelation
+from accordant.finite.domains import (
+    Met,
+    Order,
+    PairRows,
+    Pairs,
+    Range,
+    Row,
+    Structure,
+    Value,
+    canonical,
+    extended,
+    grown_rows,
+    is_keyed,
+    lookup,
+    repeats_default,
+)
+from accordant.finite.fast import LiveFunction, LiveRelation
 from accordant.finite.runs.journal import Journal
-from accordant.finite.steps.stepping import Change
-from accordant.finite.steps.successors import Machine
-from accordant.finite.structure import Row, Structure, Value
+from accordant.finite.steps import Change, Machine
 from accordant.model.term import BOOL, Sort, Symbol
 
 

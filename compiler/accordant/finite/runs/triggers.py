@@ -13,7 +13,7 @@ that is done wherever the exact one would need the whole earlier state.
 from collections.abc import Iterator, Sequence, Set
 from dataclasses import dataclass
 
-from accordant.finite.fast.normal_form import Normalizer
+from accordant.finite.domains import Normalizer
 from accordant.finite.runs.journal import Event
 from accordant.model.formulas.forms import replace
 from accordant.model.term import (

@@ -2,11 +2,8 @@
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
 
-from accordant.finite.fast.compiled import Program
-from accordant.finite.fast.indexes import Indexes
-from accordant.finite.fast.plans import Plan
-from accordant.finite.fast.propagate import propagated
-from accordant.finite.structure import Row, Structure, Value
+from accordant.finite.domains import Row, Structure, Value
+from accordant.finite.fast import Indexes, Plan, Program, propagated
 from accordant.model.system import Effect, Elements
 from accordant.model.term import FALSE, Sort, Term, Var
 

@@ -7,11 +7,9 @@ more the longer a run is, so a relation's true rows are found by a compiled sear
 from collections.abc import Callable, Iterator, Mapping
 from itertools import product
 
-from accordant.finite.domains.integers import OTHER
-from accordant.finite.evaluate import carrier
-from accordant.finite.fast.compiled import Compiled, Program, compile_formula
-from accordant.finite.fast.indexes import Indexes
-from accordant.finite.structure import Row, Structure, Value
+from accordant.finite.domains import OTHER, Row, Structure, Value
+from accordant.finite.fast import Compiled, Indexes, Program, compile_formula
+from accordant.finite.reference import carrier
 from accordant.model.system import Model, Update
 from accordant.model.term import BOOL, FALSE, Sort, Symbol
 

@@ -7,11 +7,15 @@ much for such inputs, so they are taken one value at a time, or drawn at random.
 from collections.abc import Collection, Iterator, Mapping, Sequence, Set
 from typing import Final, NamedTuple
 
-from accordant.finite.domains.collections import ShapeRows, collection_sorts
-from accordant.finite.domains.integers import inputs
-from accordant.finite.fast.bounds import is_determined
-from accordant.finite.steps.stored_inputs import stored_inputs
-from accordant.finite.structure import Structure, Value
+from accordant.finite.domains import (
+    ShapeRows,
+    Structure,
+    Value,
+    collection_sorts,
+    inputs,
+    is_determined,
+)
+from accordant.finite.steps.determined_inputs import stored_inputs
 from accordant.model.layout import Flat, Leaf, Product, Variant
 from accordant.model.system import Action, Forged, Model, Requested
 from accordant.model.term import BOOL, INT, Term, Var, free_variables

@@ -6,8 +6,8 @@ satisfies it together with the earlier true ones. The action's `conditions` have
 
 from collections.abc import Mapping, Sequence
 
+from accordant.finite.domains import Structure, Value
 from accordant.finite.steps.successors import Machine
-from accordant.finite.structure import Structure, Value
 from accordant.model.system import Action
 from accordant.model.term import And, Term, Var, conjunction, exists, free_variables
 

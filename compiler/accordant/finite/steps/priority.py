@@ -8,8 +8,8 @@ from collections.abc import Hashable, Mapping, Sequence
 
 from msgspec.structs import replace
 
+from accordant.finite.domains import Structure, Value
 from accordant.finite.steps.successors import machine
-from accordant.finite.structure import Structure, Value
 from accordant.model.answers import new_answers, well_typed
 from accordant.model.formulas.forms import numbered, rename
 from accordant.model.system import (

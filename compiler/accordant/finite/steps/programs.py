@@ -6,8 +6,7 @@ from contextvars import ContextVar
 from functools import lru_cache, partial
 from typing import Final
 
-from accordant.finite.fast.compiled import compile_formula
-from accordant.finite.fast.indexes import Indexes
+from accordant.finite.fast import Indexes, compile_formula
 from accordant.finite.steps.stepping import Guard, Updates
 from accordant.model.term import Sort
 

@@ -14,16 +14,23 @@ from typing import Any
 from msgspec import Struct, field
 
 from accordant.deadline import spend
-from accordant.finite.domains.integers import OTHER, canonical, inputs, is_keyed, lookup
-from accordant.finite.evaluate import carrier
-from accordant.finite.fast.compiled import Program
-from accordant.finite.fast.indexes import Indexes
-from accordant.finite.fast.normal_form import assume, equations, same_row
-from accordant.finite.fast.plans import Determined, Plan
-from accordant.finite.fast.propagate import propagated
-from accordant.finite.operations import rank
-from accordant.finite.steps.stored_inputs import stored_inputs
-from accordant.finite.structure import Row, Structure, Value
+from accordant.finite.domains import (
+    OTHER,
+    Row,
+    Structure,
+    Value,
+    assume,
+    canonical,
+    equations,
+    inputs,
+    is_keyed,
+    lookup,
+    rank,
+    same_row,
+)
+from accordant.finite.fast import Determined, Indexes, Plan, Program, propagated
+from accordant.finite.reference import carrier
+from accordant.finite.steps.determined_inputs import stored_inputs
 from accordant.model.formulas.forms import branches
 from accordant.model.system import Action, Received, Requested, Update
 from accordant.model.term import (

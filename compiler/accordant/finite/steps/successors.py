@@ -11,20 +11,28 @@ from math import prod
 from typing import Final
 
 from accordant.deadline import spend
-from accordant.finite.domains.collections import computed_sorts, each_row, size_of
-from accordant.finite.domains.growth import extended, grown_rows
-from accordant.finite.domains.integers import canonical
-from accordant.finite.domains.rigid import rigid_structure, sized_carriers
-from accordant.finite.domains.ticks import Ticks
-from accordant.finite.evaluate import carrier, evaluate, table_rows
-from accordant.finite.fast.compiled import Compiled, known_sizes
-from accordant.finite.fast.counted_quorums import Met
+from accordant.finite.domains import (
+    Met,
+    Row,
+    Structure,
+    Value,
+    canonical,
+    computed_sorts,
+    each_row,
+    extended,
+    grown_rows,
+    rigid_structure,
+    size_of,
+    sized_carriers,
+)
+from accordant.finite.fast import Compiled, known_sizes
+from accordant.finite.reference import carrier, evaluate, table_rows
 from accordant.finite.steps.effects import Occurrences
 from accordant.finite.steps.initial import Initial
 from accordant.finite.steps.inputs import StructuredInputs, Values, assignments
 from accordant.finite.steps.programs import programs_for
 from accordant.finite.steps.stepping import Change, Guard, Updates
-from accordant.finite.structure import Row, Structure, Value
+from accordant.finite.steps.ticks import Ticks
 from accordant.model.system import Action, Model, Ticked
 from accordant.model.term import BOOL, FALSE, Sort, Symbol, Term, Var, free_among, free_variables
 

@@ -9,8 +9,16 @@ from itertools import chain, combinations, islice, product
 
 from msgspec import structs
 
-from accordant.inference.atoms.atom import FORMALS, PART, SENDER, Atom, rows, variables
-from accordant.inference.shapes import cases_of, has_variant
+from accordant.inference.language import (
+    FORMALS,
+    PART,
+    SENDER,
+    Atom,
+    cases_of,
+    has_variant,
+    rows,
+    variables,
+)
 from accordant.model.formulas.forms import instantiate
 from accordant.model.layout import FieldLayout, History, Product, SignatureLayout
 from accordant.model.system import Model

@@ -6,8 +6,7 @@ form with one node is stronger, and easier to read and to prove.
 
 from collections.abc import Iterator, Sequence
 
-from accordant.inference.atoms.atom import Atom, formals_for
-from accordant.inference.lemma import Lemma, Part
+from accordant.inference.language import Atom, Lemma, Part, formals_for
 from accordant.model.formulas.forms import instantiate
 from accordant.model.system import Model
 from accordant.model.term import Implies, Quantified, Sort, Term, conjuncts, free_variables

@@ -5,9 +5,8 @@ from itertools import product
 
 from msgspec import structs
 
-from accordant.inference.atoms.atom import EXISTS, PART, Atom
 from accordant.inference.atoms.histories import of_signature
-from accordant.inference.pending import Links
+from accordant.inference.language import EXISTS, PART, Atom, Links
 from accordant.model.formulas.forms import instantiate
 from accordant.model.formulas.pending import Pattern, Query
 from accordant.model.system import Model

@@ -2,8 +2,8 @@
 
 from collections.abc import Iterator, Sequence
 
-from accordant.inference.atoms.atom import EXISTS, Atom
 from accordant.inference.atoms.quorums import of_all_nodes, some_quorum
+from accordant.inference.language import EXISTS, Atom
 from accordant.model.formulas.substitute import bound_variables
 from accordant.model.formulas.tags import paddings
 from accordant.model.sorts import RoleSort

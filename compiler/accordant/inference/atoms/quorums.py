@@ -3,7 +3,7 @@
 from collections.abc import Iterator, Sequence
 from itertools import combinations, product
 
-from accordant.inference.atoms.atom import EXISTS, Atom, growing
+from accordant.inference.language import EXISTS, Atom, growing
 from accordant.model.formulas.forms import instantiate
 from accordant.model.formulas.membership import only_of_sets
 from accordant.model.formulas.substitute import bound_variables

@@ -7,8 +7,8 @@ message or a shared constant.
 from collections.abc import Iterator, Sequence
 from itertools import combinations_with_replacement
 
-from accordant.inference.atoms.atom import EXISTS, PART, Atom
 from accordant.inference.atoms.quorums import about_members
+from accordant.inference.language import EXISTS, PART, Atom
 from accordant.model.formulas.membership import BaseSet, base_sets, has_base
 from accordant.model.system import Model, QuorumLayout
 from accordant.model.term import (

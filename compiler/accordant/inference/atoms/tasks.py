@@ -11,8 +11,8 @@ from dataclasses import dataclass
 
 from msgspec.structs import replace
 
-from accordant.inference.atoms.atom import NEVER, PART, SENDER, Atom, rows, variables
-from accordant.inference.printing.tasks import TaskNames, waits_at
+from accordant.inference.language import NEVER, PART, SENDER, Atom, rows, variables
+from accordant.inference.printing import TaskNames, waits_at
 from accordant.model.layout import symbols_in
 from accordant.model.sorts import OpaqueSort
 from accordant.model.system import Model, Task

@@ -2,18 +2,22 @@
 
 from collections.abc import Iterator, Sequence
 
-from accordant.inference.atoms.atom import (
+from accordant.inference.atoms.histories import projected, selections
+from accordant.inference.language import (
     EXISTS,
     PART,
     Atom,
     Kind,
+    argument_shapes,
+    cases_of,
     formals_for,
     growing,
+    has_variant,
     rows,
+    stored_parts,
+    unused,
     variables,
 )
-from accordant.inference.atoms.histories import projected, selections
-from accordant.inference.shapes import argument_shapes, cases_of, has_variant, stored_parts, unused
 from accordant.model.formulas.forms import instantiate
 from accordant.model.layout import StoredVariant, leaves
 from accordant.model.system import Model

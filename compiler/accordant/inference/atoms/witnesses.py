@@ -11,7 +11,7 @@ first, and a term that the witness is only compared with (`m.input = n.value`) b
 
 from collections.abc import Iterator
 
-from accordant.inference.atoms.atom import EXISTS, PART, Atom, byzantine_nodes, rows, variables
+from accordant.inference.language import EXISTS, PART, Atom, byzantine_nodes, rows, variables
 from accordant.model.formulas.forms import (
     instantiate,
     lift_conditionals,

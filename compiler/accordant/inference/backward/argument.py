@@ -9,7 +9,7 @@ from accordant.inference.backward.formulas import Preimages
 from accordant.inference.backward.solver import Cti, Solver
 from accordant.model.system import Action, Assertion, Model, Property
 from accordant.model.term import Implies, Quantified, Symbol, Term, conjuncts, subterms, symbols_of
-from accordant.prove.lemmas.fixpoint import reached
+from accordant.prove.lemmas import reached
 
 type Claim = Property | Assertion | Cube
 

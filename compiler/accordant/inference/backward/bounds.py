@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from itertools import combinations, product
 from math import gcd
 
-from accordant.inference.numeric.linear import comparison, difference, written
+from accordant.inference.numeric import comparison, difference, written
 from accordant.model.clocks import is_clock, rounded
 from accordant.model.formulas.forms import instantiate
 from accordant.model.system import Model

@@ -8,7 +8,7 @@ from collections.abc import Iterator, Sequence
 from itertools import islice, product
 
 from accordant.inference.backward.formulas import Preimages, definitions, is_row
-from accordant.inference.numeric.linear import difference, written
+from accordant.inference.numeric import difference, written
 from accordant.model.formulas.forms import branches, instantiate, replace
 from accordant.model.sorts import QuorumSort
 from accordant.model.system import Model, Received

@@ -10,7 +10,6 @@ from itertools import islice, permutations
 
 from msgspec import Struct
 
-from accordant.inference.atoms.atom import canonicalize
 from accordant.inference.backward.bounds import Bounds
 from accordant.inference.backward.formulas import (
     atom_of,
@@ -24,12 +23,8 @@ from accordant.inference.backward.formulas import (
 )
 from accordant.inference.backward.samples import Samples, variables_of
 from accordant.inference.backward.solver import Cti
-from accordant.inference.lemma import Lemma
-from accordant.inference.numeric.candidate import PLAIN, Candidate
-from accordant.inference.numeric.linear import coefficients, written
-from accordant.inference.numeric.templates import Templates
-from accordant.inference.records import records
-from accordant.inference.shapes import tag_sorts
+from accordant.inference.language import Lemma, canonicalize, records, tag_sorts
+from accordant.inference.numeric import PLAIN, Candidate, Templates, coefficients, written
 from accordant.model.formulas.forms import instantiate, numbered, replace, transform
 from accordant.model.term import (
     BOOL,
@@ -58,7 +53,7 @@ from accordant.model.term import (
     negation,
     subterms,
 )
-from accordant.prove.solvers.ematching import present
+from accordant.prove.solvers import present
 
 _SIZE = 60
 """The most subterms of a literal."""

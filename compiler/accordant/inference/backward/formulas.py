@@ -10,7 +10,7 @@ from typing import TypeGuard
 
 from msgspec import structs
 
-from accordant.finite.domains.collections import collection_sorts
+from accordant.finite.domains import collection_sorts
 from accordant.model.formulas.forms import (
     instantiate,
     lift_conditionals,
@@ -61,8 +61,8 @@ from accordant.model.term import (
     negation,
     subterms,
 )
-from accordant.prove.encoding.collection_rewriting import Rewriter, all_equal
-from accordant.prove.solvers.ematching import presence, present
+from accordant.prove.encoding import Rewriter, all_equal
+from accordant.prove.solvers import presence, present
 
 _INSTANCES = 100
 """The most instances of one universal formula."""

@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from functools import cache, cached_property
 from itertools import chain, filterfalse, islice, product
 
-from accordant.finite.domains.integers import is_keyed
+from accordant.finite.domains import is_keyed
 from accordant.inference.backward.formulas import (
     Preimages,
     atom_of,
@@ -48,7 +48,7 @@ from accordant.model.term import (
     subterms,
     symbols_of,
 )
-from accordant.prove.solvers.ematching import present
+from accordant.prove.solvers import present
 
 _PATHS = 16
 """The most cases of one update."""

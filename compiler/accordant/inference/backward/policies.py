@@ -12,17 +12,17 @@ from collections.abc import Iterable, Iterator
 from itertools import islice
 
 from accordant.deadline import Deadline
-from accordant.finite.structure import Structure
+from accordant.finite.domains import Structure
 from accordant.inference.backward.argument import Argument, Claim, longest_first
 from accordant.inference.backward.cubes import LONG, Approximations, Cube
 from accordant.inference.backward.formulas import Preimages, denied, is_inequality, unsent
 from accordant.inference.backward.samples import Samples, as_query
 from accordant.inference.backward.solver import Cti, Solver
 from accordant.inference.backward.walks import DeepWalks
-from accordant.inference.numeric.templates import Templates
-from accordant.inference.sampling.evidence import Evidence
+from accordant.inference.numeric import Templates
+from accordant.inference.sampling import Evidence
 from accordant.model.term import Not, Var, children, equal, subterms
-from accordant.prove.lemmas.fixpoint import reached, self_supporting
+from accordant.prove.lemmas import reached, self_supporting
 
 _BATCH = 0.75
 """The work for new walks from initial states."""

@@ -20,7 +20,7 @@ from accordant.inference.backward.formulas import denied, skolemized
 from accordant.inference.backward.guesses import Guesses
 from accordant.inference.backward.policies import Policy
 from accordant.inference.backward.solver import Cti
-from accordant.inference.lemma import Lemma
+from accordant.inference.language import Lemma
 from accordant.inference.search import cti
 from accordant.model.formulas.forms import numbered
 from accordant.model.system import Action, Assertion, Property
@@ -42,7 +42,7 @@ _FAILURES = 3
 """A claim is given up after so many of its cubes were, although no state refutes them."""
 
 
-class Search:
+class BackwardSearch:
     """Looks for cubes that make the claims of a model inductive."""
 
     def __init__(self, policy: Policy) -> None:

@@ -13,19 +13,13 @@ from pysat.examples.rc2 import RC2
 from pysat.formula import WCNF
 
 from accordant.deadline import Deadline, spend
-from accordant.finite.domains.collections import computed_sorts
-from accordant.finite.domains.integers import is_keyed
-from accordant.finite.evaluate import carrier
-from accordant.finite.operations import get
-from accordant.finite.steps.successors import machine
-from accordant.finite.structure import OTHER, Row, Structure, Value
-from accordant.inference.atoms.atom import FORMALS, occurrences
+from accordant.finite.domains import OTHER, Row, Structure, Value, computed_sorts, get, is_keyed
+from accordant.finite.reference import carrier
+from accordant.finite.steps import machine
 from accordant.inference.backward.formulas import definitions, elements, is_inequality, is_row
-from accordant.inference.lemma import Lemma, Part
-from accordant.inference.numeric.frames import row_rank
-from accordant.inference.sampling.evidence import Evidence
-from accordant.inference.sampling.program import LITERALS, VARIABLES
-from accordant.inference.sampling.query import Query
+from accordant.inference.language import FORMALS, Lemma, Part, occurrences
+from accordant.inference.numeric import row_rank
+from accordant.inference.sampling import LITERALS, VARIABLES, Evidence, Query
 from accordant.model.sorts import QuorumSort, SetSort
 from accordant.model.system import Model
 from accordant.model.term import (
@@ -57,7 +51,7 @@ from accordant.model.term import (
     python_operation,
     subterms,
 )
-from accordant.prove.solvers.ematching import present
+from accordant.prove.solvers import present
 
 type State = tuple[Any, ...]
 """A structure, then a table for each symbol, then the keys of each option that have a content."""

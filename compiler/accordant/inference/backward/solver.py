@@ -11,7 +11,6 @@ from dataclasses import dataclass
 from itertools import chain, combinations, islice, starmap
 
 from accordant.deadline import Deadline, spend
-from accordant.inference.atoms.atom import canonicalize
 from accordant.inference.backward.formulas import (
     Preimages,
     cases,
@@ -25,6 +24,7 @@ from accordant.inference.backward.formulas import (
     negated,
     skolemized,
 )
+from accordant.inference.language import canonicalize
 from accordant.model.formulas.forms import instantiate, numbered
 from accordant.model.formulas.tags import padding_invariants
 from accordant.model.system import Model
@@ -52,7 +52,7 @@ from accordant.model.term import (
     negation,
     symbols_of,
 )
-from accordant.prove.solvers.ematching import EMatching, presence, present
+from accordant.prove.solvers import EMatching, presence, present
 
 _ROUNDS = 20
 """The most implicants of one query that lead to further instances."""

@@ -9,14 +9,13 @@ from functools import cached_property
 from itertools import islice, product
 
 from accordant.deadline import meter, spend
-from accordant.finite.domains.rigid import constants
-from accordant.finite.evaluate import evaluate
-from accordant.finite.steps.successors import initial_structure
-from accordant.finite.structure import Structure
-from accordant.inference.sampling.walks import Walks
+from accordant.finite.domains import Structure, constants
+from accordant.finite.reference import evaluate
+from accordant.finite.steps import initial_structure
+from accordant.inference.sampling import Walks
 from accordant.model.system import Action, Crashed, Ticked
 from accordant.model.term import BOOL, INT, Symbol, Term, symbols_of
-from accordant.modelcheck.instances.scope import Scope
+from accordant.modelcheck.sizes import Scope
 
 _LENGTHS, _DETOURS = (15, 40, 80, 140), (4, 12, 24, 40)
 """The lengths of walks from an initial state, and from another one."""

@@ -9,7 +9,7 @@ certificate is still *possible* if each member of a quorum has sent it or has no
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 
-from accordant.inference.atoms.quorums import of_all_nodes, some_quorum
+from accordant.inference.atoms import of_all_nodes, some_quorum
 from accordant.model.system import Action, Model, QuorumLayout, Received, Update
 from accordant.model.term import (
     BOOL,

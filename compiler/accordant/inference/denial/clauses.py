@@ -2,8 +2,7 @@
 
 from collections.abc import Iterable, Sequence
 
-from accordant.inference.atoms.atom import Kind, occurrences, positive
-from accordant.inference.lemma import Lemma, Part
+from accordant.inference.language import Kind, Lemma, Part, occurrences, positive
 from accordant.model.formulas.forms import instantiate
 from accordant.model.term import (
     FALSE,

@@ -11,14 +11,13 @@ from dataclasses import dataclass
 from itertools import chain, combinations, islice, product
 from math import prod
 
-from accordant.inference.atoms.atom import canonicalize, constants, occurrences, positive
 from accordant.inference.denial.acknowledgements import terms_of
 from accordant.inference.denial.clauses import denial
 from accordant.inference.denial.flow import Column
 from accordant.inference.denial.records import ABSENT, Record, Records
 from accordant.inference.denial.states import Row, State
-from accordant.inference.lemma import Lemma
-from accordant.inference.sampling.table import library
+from accordant.inference.language import Lemma, canonicalize, constants, occurrences, positive
+from accordant.inference.sampling import library
 from accordant.model.formulas.forms import instantiate
 from accordant.model.sorts import OrderedSort, RoleSort, SetSort
 from accordant.model.term import (

@@ -12,16 +12,15 @@ from functools import cache, partial
 from itertools import combinations_with_replacement
 
 from accordant.deadline import Deadline, spend
-from accordant.finite.structure import Structure
-from accordant.inference.atoms.atom import FORMALS
+from accordant.finite.domains import Structure
 from accordant.inference.denial.frames import Frame
 from accordant.inference.denial.origins import Origins
 from accordant.inference.denial.records import WHOLE, Record, Records, Slice
 from accordant.inference.denial.states import Row, State, numbering, state_of
-from accordant.inference.lemma import Lemma
-from accordant.inference.printing.formulas import FormulaPrinter
-from accordant.inference.sampling.evidence import Evidence
-from accordant.inference.search.cti import CTI
+from accordant.inference.language import FORMALS, Lemma
+from accordant.inference.printing import FormulaPrinter
+from accordant.inference.sampling import Evidence
+from accordant.inference.search import CTI
 from accordant.model.term import Symbol
 
 _STATES = 150

@@ -9,10 +9,10 @@ from collections.abc import Collection, Iterable, Iterator
 from functools import lru_cache, reduce
 from itertools import combinations, product
 
-from accordant.inference.atoms.atom import constants
 from accordant.inference.denial.frames import LIGHT, Frame
 from accordant.inference.denial.records import Record, Records
 from accordant.inference.denial.states import Row, State
+from accordant.inference.language import constants
 from accordant.model.sorts import RoleSort
 from accordant.model.term import Equal, Not, Sort, Term, Var
 

@@ -9,8 +9,6 @@ from dataclasses import dataclass, replace
 from functools import cache, cached_property
 from itertools import product
 
-from accordant.inference.atoms.atom import formals_for, occurrences
-from accordant.inference.atoms.atom import variables as variables_in
 from accordant.inference.denial.acknowledgements import (
     Acknowledgement,
     acknowledgements,
@@ -20,7 +18,8 @@ from accordant.inference.denial.acknowledgements import (
 )
 from accordant.inference.denial.flow import RESULT, Column, related_columns
 from accordant.inference.denial.states import Compiler, Row, State
-from accordant.inference.records import cone, records
+from accordant.inference.language import cone, formals_for, occurrences, records
+from accordant.inference.language import variables as variables_in
 from accordant.model.formulas.forms import instantiate
 from accordant.model.sorts import RoleSort, SetSort
 from accordant.model.system import Model

@@ -8,7 +8,7 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, assert_never
 
-from accordant.finite.structure import Structure
+from accordant.finite.domains import Structure
 from accordant.model.sorts import OrderedSort
 from accordant.model.system import Model
 from accordant.model.term import (

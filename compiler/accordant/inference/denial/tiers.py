@@ -9,9 +9,9 @@ from collections.abc import Collection, Iterator, Sequence
 from itertools import islice
 from typing import Protocol
 
-from accordant.finite.structure import Structure
-from accordant.inference.lemma import Lemma
-from accordant.inference.search.cti import CTI
+from accordant.finite.domains import Structure
+from accordant.inference.language import Lemma
+from accordant.inference.search import CTI
 
 _OFFERS = 4
 """The lemmas requested from a language at a time."""

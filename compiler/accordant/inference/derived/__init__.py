@@ -12,3 +12,27 @@ reached the next. `locks.py` guesses that what a task has read under a lock is c
 the absences of `fresh` values, these candidates are only made after a proof has failed without
 them.
 """
+
+# mypy: implicit-reexport
+
+lazy from accordant.inference.derived import scopes
+lazy from accordant.inference.derived.candidate import Candidate, Kind
+lazy from accordant.inference.derived.carried import parts
+lazy from accordant.inference.derived.derivation import (
+    candidates,
+    first_candidates,
+    further,
+    supporting,
+)
+lazy from accordant.inference.derived.flow import Flow
+lazy from accordant.inference.derived.late_calls import of_late_calls, of_outputs, outlines_of_call
+lazy from accordant.inference.derived.literals import solved
+lazy from accordant.inference.derived.paths import with_singles
+lazy from accordant.inference.derived.stating import (
+    Statements,
+    Writer,
+    declarations,
+    is_guarded,
+    rewritten,
+)
+lazy from accordant.inference.derived.timers import awaits_symbol, timer_facts

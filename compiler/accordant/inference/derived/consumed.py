@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from accordant.inference.derived.candidate import Candidate, Kind
 from accordant.inference.derived.flow import Flow
 from accordant.inference.derived.places import Place, Supply
-from accordant.inference.pending import Links
+from accordant.inference.language import Links
 from accordant.model.formulas.pending import Pattern, Query
 from accordant.model.term import (
     BOOL,

@@ -13,7 +13,7 @@ from typing import NamedTuple
 from accordant.inference.derived.candidate import Candidate, Kind
 from accordant.inference.derived.flow import Flow
 from accordant.inference.derived.paths import Path
-from accordant.inference.pending import Links
+from accordant.inference.language import Links
 from accordant.model.formulas.pending import Pattern, Query
 from accordant.model.links import Pending
 from accordant.model.system import Received

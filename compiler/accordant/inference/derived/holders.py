@@ -7,8 +7,8 @@ from itertools import chain, islice, product
 
 from accordant.inference.derived.literals import applications, canonical, is_set, substituted
 from accordant.inference.derived.paths import Path, with_singles
-from accordant.inference.printing.tasks import waits_at
-from accordant.inference.shapes import argument_shapes, cases_of
+from accordant.inference.language import argument_shapes, cases_of
+from accordant.inference.printing import waits_at
 from accordant.model.formulas import forms
 from accordant.model.formulas.operations import contains
 from accordant.model.layout import leaves, symbols_in

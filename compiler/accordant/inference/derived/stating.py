@@ -9,13 +9,11 @@ from dataclasses import replace
 from functools import cache
 from itertools import count
 
-from accordant.finite.domains.collections import computed_sorts
-from accordant.finite.domains.integer_classes import guarding
+from accordant.finite.domains import computed_sorts, guarding
 from accordant.inference.derived.candidate import Candidate
 from accordant.inference.derived.holders import Rows
 from accordant.inference.derived.literals import canonical, substituted
-from accordant.inference.printing.declare import folded
-from accordant.inference.printing.formulas import FormulaPrinter, Inexpressible
+from accordant.inference.printing import FormulaPrinter, Inexpressible, folded
 from accordant.model.formulas.forms import lift_conditionals, members, quantified, rebuild
 from accordant.model.system import Crashed, Model, Recovered, Started
 from accordant.model.term import (
@@ -41,7 +39,7 @@ from accordant.model.term import (
     symbols_of,
 )
 from accordant.model.term_json import FormulaReader, to_json
-from accordant.prove.lemmas.declaration import Declaration
+from accordant.prove.lemmas import Declaration
 
 _SIZE, _DEPTH = 1500, 40
 """A larger or deeper formula is not stated."""

@@ -15,3 +15,22 @@ Samples decide which remain, and under which guards. For a log that is a list, t
 then drops candidates until the rest is inductive. For a log in maps, a search over a finite
 language supplies the other lemmas.
 """
+
+# mypy: implicit-reexport
+
+lazy from accordant.inference.logs.evidence import DefiningEvidence
+lazy from accordant.inference.logs.formulas import Family, Formulas
+lazy from accordant.inference.logs.histories import Histories, expanded
+lazy from accordant.inference.logs.lists import ListLog, appended_lists, element, units
+lazy from accordant.inference.logs.log import read, unfolded, variables_of
+lazy from accordant.inference.logs.proof import (
+    COMMITMENT,
+    COMPLETENESS,
+    ELECTION,
+    MATCHING,
+    Step,
+    steps,
+)
+lazy from accordant.inference.logs.schema import Schema
+lazy from accordant.inference.logs.shape import about_node, find_log, recognise
+lazy from accordant.inference.logs.walks import Executions

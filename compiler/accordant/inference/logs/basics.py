@@ -3,7 +3,7 @@
 from collections.abc import Iterator, Sequence
 from itertools import product
 
-from accordant.inference.atoms.atom import witnessed
+from accordant.inference.language import witnessed
 from accordant.inference.logs.formulas import Family, Formulas
 from accordant.inference.logs.log import OPEN, some
 from accordant.inference.logs.maps import MapLog

@@ -11,7 +11,7 @@ from typing import Any
 from msgspec.structs import replace
 
 from accordant.inference.logs.histories import Bodies, expanded
-from accordant.inference.sampling.evidence import Evidence
+from accordant.inference.sampling import Evidence
 from accordant.model.system import Model
 
 

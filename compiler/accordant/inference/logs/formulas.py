@@ -4,10 +4,9 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from accordant.inference.atoms.atom import constants
+from accordant.inference.language import cone, constants
 from accordant.inference.logs.histories import Histories, less, zero_of
 from accordant.inference.logs.log import OPEN, Log, read, some
-from accordant.inference.records import cone
 from accordant.model.system import Model
 from accordant.model.term import (
     INT,

@@ -10,11 +10,10 @@ from itertools import chain, count
 
 from msgspec.structs import replace
 
-from accordant.inference.atoms.quorums import some_quorum
+from accordant.inference.atoms import some_quorum
 from accordant.inference.logs.log import Log, read
 from accordant.inference.logs.maps import Content, MapLog
-from accordant.inference.printing.formulas import FormulaPrinter, Inexpressible
-from accordant.inference.printing.histories import history_declaration
+from accordant.inference.printing import FormulaPrinter, Inexpressible, history_declaration
 from accordant.model.formulas.forms import numbered, rename, transform
 from accordant.model.history import with_history
 from accordant.model.layout import Flat, Leaf
@@ -40,8 +39,7 @@ from accordant.model.term import (
     negation,
     symbols_of,
 )
-from accordant.prove.lemmas.declaration import Declaration
-from accordant.prove.lemmas.spec_names import spec_words
+from accordant.prove.lemmas import Declaration, spec_words
 
 Bodies = Mapping[Symbol, tuple[tuple[Var, ...], Term]]
 

@@ -9,7 +9,7 @@ from functools import cached_property
 from itertools import islice
 from typing import cast
 
-from accordant.finite.structure import Row, Structure, Value
+from accordant.finite.domains import Row, Structure, Value
 from accordant.inference.logs.log import Log, read, unfolded, variables_of
 from accordant.model.formulas.forms import branches, instantiate, rebuild, transform
 from accordant.model.formulas.operations import at, is_empty

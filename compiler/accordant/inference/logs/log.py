@@ -7,8 +7,8 @@ from abc import ABC, abstractmethod
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from accordant.finite.runs.sweeps import ghosts
-from accordant.finite.structure import Row, Structure, Value
+from accordant.finite.domains import Row, Structure, Value
+from accordant.finite.runs import ghosts
 from accordant.model.formulas.forms import instantiate
 from accordant.model.layout import Flat
 from accordant.model.system import Action, Model, QuorumLayout

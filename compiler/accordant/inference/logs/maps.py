@@ -4,11 +4,11 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from itertools import product
 
-from accordant.finite.structure import Row, Structure, Value
-from accordant.inference.denial.acknowledgements import comparisons, tallies
+from accordant.finite.domains import Row, Structure, Value
+from accordant.inference.denial import comparisons, tallies
+from accordant.inference.language import argument_shapes, cases_of
 from accordant.inference.logs.log import OPEN, Log, read, some, variables_of
-from accordant.inference.printing.names import snake
-from accordant.inference.shapes import argument_shapes, cases_of
+from accordant.inference.printing import snake
 from accordant.model.formulas.forms import branches, instantiate
 from accordant.model.layout import Leaf
 from accordant.model.system import Action, Model, QuorumLayout, Update

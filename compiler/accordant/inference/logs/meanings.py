@@ -7,7 +7,7 @@ a vote. Samples decide which it does. A weaker meaning is tried only where a str
 from collections.abc import Callable, Iterator, Sequence
 from itertools import permutations, product
 
-from accordant.inference.denial.acknowledgements import tallies
+from accordant.inference.denial import tallies
 from accordant.inference.logs.formulas import Family, Formulas
 from accordant.inference.logs.log import OPEN, some
 from accordant.inference.logs.maps import MapLog

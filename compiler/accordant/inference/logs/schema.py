@@ -9,13 +9,10 @@ from functools import cache, cached_property, partial
 from itertools import combinations
 
 from accordant.deadline import Deadline
-from accordant.finite.fast.compiled import Program
-from accordant.finite.fast.indexes import Indexes
-from accordant.finite.fast.normal_form import Normalizer
-from accordant.finite.structure import Structure
-from accordant.inference.atoms.atom import FORMALS, positive
-from accordant.inference.denial.clauses import clause
-from accordant.inference.lemma import Lemma
+from accordant.finite.domains import Normalizer, Structure
+from accordant.finite.fast import Indexes, Program
+from accordant.inference.denial import clause
+from accordant.inference.language import FORMALS, Lemma, positive
 from accordant.inference.logs.basics import basics, recorded
 from accordant.inference.logs.formulas import Family, Formulas
 from accordant.inference.logs.histories import Histories
@@ -23,9 +20,9 @@ from accordant.inference.logs.maps import MapLog
 from accordant.inference.logs.meanings import Meanings
 from accordant.inference.logs.slices import slices
 from accordant.inference.logs.subjects import Subject, subjects
-from accordant.inference.printing.formulas import FormulaPrinter
-from accordant.inference.sampling.evidence import Evidence
-from accordant.inference.search.cti import CTI
+from accordant.inference.printing import FormulaPrinter
+from accordant.inference.sampling import Evidence
+from accordant.inference.search import CTI
 from accordant.model.term import Equal, Not, Term
 
 _GUARDS = 2

@@ -10,9 +10,9 @@ from functools import lru_cache
 from itertools import combinations, islice, pairwise, product
 from typing import Any, Final
 
-from accordant.finite.steps.successors import machine
-from accordant.finite.structure import Row, Structure
-from accordant.inference.atoms.quorums import of_all_nodes
+from accordant.finite.domains import Row, Structure
+from accordant.finite.steps import machine
+from accordant.inference.atoms import of_all_nodes
 from accordant.inference.logs.log import Log, unfolded
 from accordant.inference.logs.maps import MapLog, appended_maps
 from accordant.inference.logs.walks import Executions

@@ -1,7 +1,6 @@
 """Sublanguages of `denial`, for the lemmas that the log templates lack, as on the election."""
 
-from accordant.inference.denial.acknowledgements import tallies
-from accordant.inference.denial.records import WHOLE, Slice
+from accordant.inference.denial import WHOLE, Slice, tallies
 from accordant.inference.logs.histories import Histories
 from accordant.inference.logs.maps import MapLog
 from accordant.model.system import Model

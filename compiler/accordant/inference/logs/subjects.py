@@ -3,9 +3,9 @@
 from collections.abc import Iterator
 from dataclasses import dataclass
 
+from accordant.inference.language import records
 from accordant.inference.logs.formulas import Formulas
 from accordant.inference.logs.maps import MapLog
-from accordant.inference.records import records
 from accordant.model.term import BOOL, Sort, Symbol, Term, Var
 
 

@@ -8,13 +8,12 @@ from collections.abc import Callable, Collection, Hashable, Iterator
 from itertools import islice
 
 from accordant.deadline import Deadline
-from accordant.finite.structure import Structure, Value
-from accordant.inference.sampling import sizes
-from accordant.inference.sampling.walks import Walks
+from accordant.finite.domains import Structure, Value
+from accordant.inference.sampling import Walks, sizes
 from accordant.model.sorts import OpaqueSort, OrderedSort
 from accordant.model.system import Action, Crashed, Model, Received
 from accordant.model.term import Symbol
-from accordant.modelcheck.instances.scope import Scope
+from accordant.modelcheck.sizes import Scope
 from accordant.verdict import Step
 
 _STEPS = (40, 80, 120)

@@ -15,9 +15,17 @@ from typing import Any, assert_never
 
 from msgspec import Struct, structs
 
-from accordant.finite.domains.integer_classes import Slot
-from accordant.inference.atoms.atom import Atom, formals_for, occurrences, witnessed
-from accordant.inference.lemma import Lemma, Part
+from accordant.finite.domains import Slot
+from accordant.inference.language import (
+    Atom,
+    Inexpressible,
+    Lemma,
+    Part,
+    formals_for,
+    occurrences,
+    records,
+    witnessed,
+)
 from accordant.inference.numeric.classes import (
     Classes,
     assignment,
@@ -28,8 +36,6 @@ from accordant.inference.numeric.classes import (
 )
 from accordant.inference.numeric.guards import taken_from_state
 from accordant.inference.numeric.support import default_members
-from accordant.inference.printing.values import Inexpressible
-from accordant.inference.records import records
 from accordant.model.formulas.forms import (
     Names,
     lift_conditionals,

@@ -3,8 +3,7 @@
 from dataclasses import dataclass
 from functools import cached_property
 
-from accordant.inference.atoms.atom import Kind, positive
-from accordant.inference.lemma import Lemma, Part
+from accordant.inference.language import Kind, Lemma, Part, positive
 from accordant.model.term import Term, free_variables, negation, subterms
 
 PLAIN, GUARDED = range(2)

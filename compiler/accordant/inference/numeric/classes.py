@@ -12,8 +12,7 @@ from itertools import pairwise
 
 from msgspec.structs import replace
 
-from accordant.finite.domains.integer_classes import IntegerClasses, Place, Slot, result_of
-from accordant.finite.domains.integers import inputs
+from accordant.finite.domains import IntegerClasses, Place, Slot, inputs, result_of
 from accordant.inference.numeric.linear import coefficients, difference
 from accordant.model.layout import (
     Stored,

@@ -6,7 +6,7 @@ form. Over integers it finds no term at which to instantiate the first.
 
 from collections.abc import Sequence
 
-from accordant.inference.lemma import Lemma
+from accordant.inference.language import Lemma
 from accordant.model.formulas.forms import instantiate
 from accordant.model.term import (
     Apply,

@@ -15,15 +15,13 @@ from functools import cached_property, lru_cache
 from itertools import combinations_with_replacement, islice, product
 from typing import NamedTuple, cast
 
-from accordant.finite.evaluate import carrier, evaluate
-from accordant.finite.fast.compiled import Compiled
-from accordant.finite.operations import rank
-from accordant.finite.steps.successors import machine
-from accordant.finite.structure import Row, Structure, Value
+from accordant.finite.domains import Row, Structure, Value, rank
+from accordant.finite.fast import Compiled
+from accordant.finite.reference import carrier, evaluate
+from accordant.finite.steps import machine
+from accordant.inference.language import argument_shapes, records, stored_parts
 from accordant.inference.numeric.table import Table
 from accordant.inference.numeric.templates import Template, Templates
-from accordant.inference.records import records
-from accordant.inference.shapes import argument_shapes, stored_parts
 from accordant.model.layout import StoredVariant, leaves
 from accordant.model.term import BOOL, INT, TRUE, ZERO, Apply, Equal, Not, Sort, Term, Truth, Var
 

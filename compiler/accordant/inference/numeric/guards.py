@@ -8,8 +8,7 @@ from collections.abc import Collection, Iterator, Mapping
 
 from msgspec.structs import replace
 
-from accordant.inference.atoms.atom import Atom
-from accordant.inference.lemma import Lemma, Part
+from accordant.inference.language import Atom, Lemma, Part
 from accordant.inference.numeric.support import changed_key, default_members
 from accordant.model.formulas.forms import rebuild
 from accordant.model.sorts import OrderedSort

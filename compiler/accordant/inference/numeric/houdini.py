@@ -8,19 +8,18 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from dataclasses import replace
 
 from accordant.deadline import Deadline
-from accordant.inference.lemma import Lemma
+from accordant.inference.houdini import Selection, lemmas_of
+from accordant.inference.language import Lemma
 from accordant.inference.numeric.candidate import PLAIN, Candidate
-from accordant.inference.search.cti import Claim
-from accordant.inference.selection import Selection, lemmas_of
+from accordant.inference.search import Claim
 from accordant.model.formulas.operations import length
 from accordant.model.sorts import ListSort
 from accordant.model.system import Assertion, Model, Property
 from accordant.model.term import Equal, Operation, children, subterms
-from accordant.prove.encoding.collection_laws import Strength
-from accordant.prove.encoding.sum_lemmas import Depth
+from accordant.prove.encoding import Depth, Strength
 from accordant.prove.goals import Task
 from accordant.prove.obligations import has_sums
-from accordant.prove.solvers.attempts import Attempt
+from accordant.prove.solvers import Attempt
 
 MATCHING = Attempt((), "all", "both ways", 300_000, total=True)
 FREE = MATCHING._replace(engine="z3")

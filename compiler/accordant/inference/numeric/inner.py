@@ -9,11 +9,11 @@ from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from functools import partial
 from typing import cast
 
-from accordant.finite.evaluate import carrier, evaluate
-from accordant.finite.structure import Row, Structure, Value
+from accordant.finite.domains import Row, Structure, Value
+from accordant.finite.reference import carrier, evaluate
+from accordant.inference.language import cases_of, stored_parts
 from accordant.inference.numeric.frames import Dataset, Frame, Inner, row_rank, variable
 from accordant.inference.numeric.templates import Templates
-from accordant.inference.shapes import cases_of, stored_parts
 from accordant.model.formulas.forms import instantiate
 from accordant.model.formulas.operations import at, contains
 from accordant.model.formulas.tags import in_range

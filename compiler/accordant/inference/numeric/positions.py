@@ -9,9 +9,9 @@ from typing import NamedTuple
 
 from msgspec import structs
 
-from accordant.finite.domains.collections import collection_sorts
-from accordant.inference.derived.literals import solved
-from accordant.inference.lemma import Lemma
+from accordant.finite.domains import collection_sorts
+from accordant.inference.derived import solved
+from accordant.inference.language import Lemma
 from accordant.model.formulas.forms import Names, instantiate, rebuild, replace
 from accordant.model.formulas.operations import at, is_empty, length
 from accordant.model.layout import (

@@ -11,12 +11,11 @@ from functools import cached_property
 from itertools import chain, combinations, islice, permutations, product
 from typing import NamedTuple
 
-from accordant.finite.structure import Row, Structure, Value
-from accordant.inference.atoms.atom import canonicalize
+from accordant.finite.domains import Row, Structure, Value
+from accordant.inference.language import canonicalize, cases_of
 from accordant.inference.numeric.candidate import GUARDED, PLAIN, Candidate
 from accordant.inference.numeric.frames import Dataset, Samples
 from accordant.inference.numeric.inner import element_at
-from accordant.inference.shapes import cases_of
 from accordant.model.formulas.forms import instantiate
 from accordant.model.formulas.operations import at, contains, length, prefix, sliced
 from accordant.model.formulas.tags import in_range

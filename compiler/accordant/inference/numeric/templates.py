@@ -10,9 +10,8 @@ from typing import Literal
 
 from msgspec import Struct
 
-from accordant.finite.domains.collections import collection_sorts, computed_sorts
-from accordant.inference.atoms.atom import byzantine_nodes, canonicalize
-from accordant.inference.lemma import Lemma
+from accordant.finite.domains import collection_sorts, computed_sorts
+from accordant.inference.language import Lemma, Links, byzantine_nodes, canonicalize, tag_sorts
 from accordant.inference.numeric.linear import coefficients, difference
 from accordant.inference.numeric.support import (
     default_members,
@@ -20,13 +19,11 @@ from accordant.inference.numeric.support import (
     finitely_supported,
     is_guarded,
 )
-from accordant.inference.pending import Links
-from accordant.inference.printing.formulas import (
+from accordant.inference.printing import (
     FormulaPrinter,
+    as_implication,
     summed,
 )
-from accordant.inference.printing.implications import as_implication
-from accordant.inference.shapes import tag_sorts
 from accordant.model.formulas.forms import instantiate, rebuild
 from accordant.model.formulas.operations import get, length
 from accordant.model.formulas.pending import POSITIONS

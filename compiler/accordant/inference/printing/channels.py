@@ -2,7 +2,7 @@
 
 from collections.abc import Iterator, Sequence
 
-from accordant.inference.printing.values import ANY
+from accordant.inference.language import ANY
 from accordant.model.layout import History, SignatureLayout
 
 

@@ -3,7 +3,7 @@
 from collections.abc import Callable, Iterator, Sequence
 from functools import partial
 
-from accordant.inference.printing.values import Inexpressible, Values, some
+from accordant.inference.language import Inexpressible, Values, some
 from accordant.model.clocks import ClockLayout, is_clock, rounded
 from accordant.model.layout import Product
 from accordant.model.system import Model, TimerLayout

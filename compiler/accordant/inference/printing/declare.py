@@ -11,8 +11,7 @@ from dataclasses import dataclass, replace
 from functools import partial
 from itertools import chain, count
 
-from accordant.inference.atoms.atom import byzantine_nodes, occurrences, witnessed
-from accordant.inference.lemma import Lemma
+from accordant.inference.language import Lemma, byzantine_nodes, occurrences, witnessed
 from accordant.inference.printing.formulas import AND, ANY, FormulaPrinter, Names, name_variables
 from accordant.inference.printing.grouping import Meaning, meanings
 from accordant.inference.printing.implications import Implication
@@ -30,7 +29,7 @@ from accordant.model.term import (
     free_variables,
     subterms,
 )
-from accordant.prove.lemmas.declaration import Declaration
+from accordant.prove.lemmas import Declaration
 
 _WIDTH = 100
 

@@ -10,28 +10,30 @@ from functools import partial
 from itertools import count
 from typing import assert_never
 
-from accordant.finite.domains.collections import collection_sorts
-from accordant.inference.atoms.atom import witnessed
-from accordant.inference.pending import Links, has_position
+from accordant.finite.domains import collection_sorts
+from accordant.inference.language import ANY as ANY
+from accordant.inference.language import (
+    UNWRITTEN,
+    Links,
+    Projection,
+    Values,
+    column_text,
+    has_position,
+    parts_of,
+    tag_sorts,
+    with_blanks,
+    witnessed,
+)
+from accordant.inference.language import Inexpressible as Inexpressible
+from accordant.inference.language import some as _some
 from accordant.inference.printing.channels import has_other_receivers, meant
 from accordant.inference.printing.clocks import deadline_atoms, written_sides
 from accordant.inference.printing.membership import Binders, call
 from accordant.inference.printing.pending import PendingPrinter
 from accordant.inference.printing.stages import stage_atoms
 from accordant.inference.printing.tasks import TaskNames
-from accordant.inference.printing.values import ANY as ANY
-from accordant.inference.printing.values import (
-    UNWRITTEN,
-    Projection,
-    Values,
-    column_text,
-    parts_of,
-)
-from accordant.inference.printing.values import Inexpressible as Inexpressible
-from accordant.inference.printing.values import some as _some
 from accordant.inference.printing.variables import Names as Names
 from accordant.inference.printing.variables import name_variables as name_variables
-from accordant.inference.shapes import tag_sorts, with_blanks
 from accordant.model.clocks import rounded
 from accordant.model.formulas.operations import length, sliced
 from accordant.model.layout import (
@@ -95,7 +97,7 @@ from accordant.model.term import (
     is_nonlinear,
     negation,
 )
-from accordant.prove.lemmas.spec_names import declared_names
+from accordant.prove.lemmas import declared_names
 
 type _Atom = Callable[[Sequence[str], bool], str]
 """Prints an atom, or its negation, from the texts of its arguments."""

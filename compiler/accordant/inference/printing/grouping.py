@@ -8,8 +8,7 @@ from collections.abc import Hashable, Iterable, Sequence
 from dataclasses import dataclass
 from math import inf
 
-from accordant.inference.atoms.atom import needs_witness, occurrences, witnessed
-from accordant.inference.lemma import Lemma
+from accordant.inference.language import Lemma, needs_witness, occurrences, witnessed
 from accordant.inference.printing.implications import Implication, as_implication
 from accordant.model.formulas.forms import instantiate
 from accordant.model.term import (
@@ -26,7 +25,7 @@ from accordant.model.term import (
     subterms,
     symbols_of,
 )
-from accordant.modelcheck.bmc.transition import counted
+from accordant.modelcheck.circuits import counted
 
 _MOST = 6
 """The most lemmas in one formula."""

@@ -2,12 +2,12 @@
 
 from collections.abc import Sequence
 
+from accordant.inference.language import Projection, Values
 from accordant.inference.printing.declare import folded
 from accordant.inference.printing.formulas import FormulaPrinter, name_variables
-from accordant.inference.printing.values import Projection, Values
 from accordant.model.layout import Flat, Leaf, leaves
 from accordant.model.term import Sort, Term, Var
-from accordant.prove.lemmas.declaration import Declaration
+from accordant.prove.lemmas import Declaration
 
 
 def history_declaration(

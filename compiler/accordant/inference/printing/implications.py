@@ -6,8 +6,7 @@ A variable that only names a stored value is replaced by that value.
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from accordant.inference.atoms.atom import NEVER, Atom, needs_witness, occurrences
-from accordant.inference.lemma import Lemma, Part
+from accordant.inference.language import NEVER, Atom, Lemma, Part, needs_witness, occurrences
 from accordant.model.formulas.forms import instantiate
 from accordant.model.term import (
     Apply,

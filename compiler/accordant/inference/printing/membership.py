@@ -4,7 +4,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import islice
 
-from accordant.inference.printing.values import Inexpressible
+from accordant.inference.language import Inexpressible
 from accordant.inference.printing.variables import Names, name_variables
 from accordant.model.formulas.membership import base_given
 from accordant.model.layout import Flat, Product, leaves

@@ -3,7 +3,7 @@
 import re
 from collections.abc import Iterator
 
-from accordant.inference.atoms.atom import needs_witness, occurrences
+from accordant.inference.language import needs_witness, occurrences
 from accordant.inference.printing.grouping import Meaning
 from accordant.inference.printing.implications import Implication
 from accordant.model.clocks import is_clock

@@ -3,8 +3,7 @@
 from collections.abc import Callable, Collection
 from dataclasses import dataclass, replace
 
-from accordant.inference.pending import Links
-from accordant.inference.printing.values import Inexpressible
+from accordant.inference.language import Inexpressible, Links
 from accordant.inference.printing.variables import Names, name_variables
 from accordant.model.formulas.pending import Pattern, Query
 from accordant.model.term import ONE, TRUE, Term, free_variables

@@ -4,7 +4,7 @@ from collections.abc import Callable, Sequence
 from functools import partial
 from itertools import islice
 
-from accordant.inference.printing.values import Inexpressible
+from accordant.inference.language import Inexpressible
 from accordant.model.layout import Flat, leaves
 from accordant.model.objects import Stage
 from accordant.model.system import Model

@@ -4,7 +4,7 @@ from collections.abc import Collection, Sequence
 
 from msgspec.structs import replace
 
-from accordant.inference.printing.values import ANY, Values, parts_of
+from accordant.inference.language import ANY, Values, parts_of
 from accordant.model.formulas.forms import rebuild
 from accordant.model.layout import Flat, Product, StoredSet, symbols_in
 from accordant.model.system import Model

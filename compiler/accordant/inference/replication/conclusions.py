@@ -8,13 +8,19 @@ from collections.abc import Iterator, Sequence
 from itertools import combinations, permutations, product
 from typing import NamedTuple
 
-from accordant.inference.atoms.atom import constants
-from accordant.inference.logs.formulas import Family
-from accordant.inference.logs.lists import units
-from accordant.inference.logs.log import read, variables_of
-from accordant.inference.logs.proof import COMMITMENT, COMPLETENESS, ELECTION, MATCHING, Step
+from accordant.inference.language import cases_of, constants
+from accordant.inference.logs import (
+    COMMITMENT,
+    COMPLETENESS,
+    ELECTION,
+    MATCHING,
+    Family,
+    Step,
+    read,
+    units,
+    variables_of,
+)
 from accordant.inference.replication.records import Record, Records, new_in
-from accordant.inference.shapes import cases_of
 from accordant.model.formulas import operations
 from accordant.model.formulas.forms import instantiate
 from accordant.model.formulas.operations import length

@@ -3,10 +3,9 @@
 from collections.abc import Iterator, Sequence
 from functools import partial
 
-from accordant.inference.printing.declare import folded
-from accordant.inference.printing.formulas import NOT, FormulaPrinter, Names, name_variables
-from accordant.inference.printing.values import Projection
-from accordant.inference.replication.candidates import Candidate
+from accordant.inference.language import Projection
+from accordant.inference.printing import NOT, FormulaPrinter, Names, folded, name_variables
+from accordant.inference.replication.detection import Candidate
 from accordant.inference.replication.records import Records
 from accordant.model.term import (
     Apply,
@@ -19,7 +18,7 @@ from accordant.model.term import (
     Var,
     symbols_of,
 )
-from accordant.prove.lemmas.declaration import Declaration
+from accordant.prove.lemmas import Declaration
 
 
 def _call(name: str, arguments: Sequence[str], yes: bool) -> str:

@@ -10,17 +10,22 @@ from itertools import count
 
 from msgspec.structs import replace
 
-from accordant.finite.domains.integer_classes import result_of
-from accordant.finite.runs.sweeps import ghosts
-from accordant.inference.logs.formulas import Formulas
-from accordant.inference.logs.histories import Histories, expanded
-from accordant.inference.logs.lists import ListLog, element
-from accordant.inference.logs.log import read, unfolded, variables_of
-from accordant.inference.logs.shape import about_node
-from accordant.inference.numeric.classes import Classes
-from accordant.inference.printing.names import snake
-from accordant.inference.records import Split, fields, records
-from accordant.inference.shapes import tag_sorts
+from accordant.finite.domains import result_of
+from accordant.finite.runs import ghosts
+from accordant.inference.language import Split, fields, records, tag_sorts
+from accordant.inference.logs import (
+    Formulas,
+    Histories,
+    ListLog,
+    about_node,
+    element,
+    expanded,
+    read,
+    unfolded,
+    variables_of,
+)
+from accordant.inference.numeric import Classes
+from accordant.inference.printing import snake
 from accordant.model.formulas.forms import instantiate
 from accordant.model.sorts import ListSort
 from accordant.model.system import Action, Model, Received

@@ -8,26 +8,21 @@ import random
 from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Sequence
 
 from accordant.deadline import Deadline
-from accordant.finite.steps.successors import machine
-from accordant.finite.structure import Structure
-from accordant.inference.ledger import Claimed
-from accordant.inference.lemma import Lemma
-from accordant.inference.logs.lists import ListLog
-from accordant.inference.logs.log import variables_of
-from accordant.inference.logs.proof import COMMITMENT, ELECTION, MATCHING
-from accordant.inference.printing.implications import as_implication
-from accordant.inference.printing.values import Inexpressible
-from accordant.inference.replication.candidates import Candidate
+from accordant.finite.domains import Structure
+from accordant.finite.steps import machine
+from accordant.inference.houdini import Claimed, Selection, lemmas_of
+from accordant.inference.language import Inexpressible, Lemma
+from accordant.inference.logs import COMMITMENT, ELECTION, MATCHING, ListLog, variables_of
+from accordant.inference.printing import as_implication
+from accordant.inference.replication.detection import Candidate
 from accordant.inference.replication.printing import Printer
 from accordant.inference.replication.records import Records
-from accordant.inference.selection import Selection, lemmas_of
 from accordant.model.system import Model
 from accordant.model.term import INT, Symbol, symbols_of
 from accordant.prove.goals import Hypothesis, Question, Task
-from accordant.prove.hypotheses.selection import is_close
-from accordant.prove.lemmas.declaration import Declaration
-from accordant.prove.solvers.attempts import Attempt
-from accordant.prove.solvers.direct import Reach
+from accordant.prove.hypotheses import is_close
+from accordant.prove.lemmas import Declaration
+from accordant.prove.solvers import Attempt, Reach
 
 _LONGEST = 4
 """The most entries of a log in a sample."""

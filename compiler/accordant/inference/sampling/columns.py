@@ -13,8 +13,7 @@ from operator import and_, or_
 from accordant.inference.sampling.samples import Sample
 from accordant.model.system import Model
 from accordant.model.term import Symbol, Term, Var, symbols_of
-from accordant.modelcheck.bmc.ground import Expander
-from accordant.modelcheck.bmc.sat import FALSE_LITERAL, TRUE_LITERAL, Circuit, Literal
+from accordant.modelcheck.circuits import FALSE_LITERAL, TRUE_LITERAL, Circuit, Expander, Literal
 
 _MAX_BYTES = 1 << 28
 """The size of the memo table of columns, which is cleared when it is full."""

@@ -12,10 +12,8 @@ from operator import is_
 from re import finditer
 
 from accordant.deadline import in_threads, spend
-from accordant.finite.domains.integers import has_computed_values
-from accordant.finite.structure import Structure
-from accordant.inference.atoms.atom import Atom
-from accordant.inference.lemma import Lemma
+from accordant.finite.domains import Structure, has_computed_values
+from accordant.inference.language import Atom, Lemma
 from accordant.inference.sampling.program import AtomLiteral, TooLarge
 from accordant.inference.sampling.samples import (
     NoInitialState,
@@ -29,7 +27,7 @@ from accordant.inference.sampling.table import CompiledTable, Table, Tables, lib
 from accordant.model.sorts import SetSort
 from accordant.model.system import Model
 from accordant.model.term import Sort, Term, symbols_of
-from accordant.modelcheck.instances.scope import Scope
+from accordant.modelcheck.sizes import Scope
 
 Tabled = tuple[Mapping[Sort, int], list[dict[Places, int]]]
 """One state: the sizes of the sorts, and the rows of each symbol with their values."""

@@ -8,13 +8,11 @@ import random
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
 
-from accordant.finite.domains.rigid import constants
-from accordant.finite.domains.set_quorums import Pair
-from accordant.finite.fast.compiled import compile_formula
-from accordant.finite.structure import Structure, Value
+from accordant.finite.domains import Pair, Structure, Value, constants
+from accordant.finite.fast import compile_formula
 from accordant.model.system import Model, QuorumLayout
 from accordant.model.term import BOOL, conjunction
-from accordant.modelcheck.instances.scope import Scope
+from accordant.modelcheck.sizes import Scope
 
 _NEIGHBOUR = 0.5
 """The probability that a quorum's base set differs from a known set in one node."""

@@ -5,8 +5,7 @@ from collections.abc import Mapping, Sequence
 from math import prod
 from typing import assert_never
 
-from accordant.inference.atoms.atom import FORMALS, SLOTS, Atom
-from accordant.inference.pending import scoped
+from accordant.inference.language import FORMALS, SLOTS, Atom, scoped
 from accordant.model.system import Model
 from accordant.model.term import (
     BOOL,

@@ -5,10 +5,9 @@ This is a relational query, which `finite.steps.stepping` compiles to loops over
 
 from collections.abc import Sequence, Set
 
-from accordant.finite.fast.compiled import known_sizes
-from accordant.finite.fast.indexes import Indexes
-from accordant.finite.steps.stepping import Updates
-from accordant.finite.structure import Row, Structure, Value
+from accordant.finite.domains import Row, Structure, Value
+from accordant.finite.fast import Indexes, known_sizes
+from accordant.finite.steps import Updates
 from accordant.model.system import Model, Update
 from accordant.model.term import BOOL, Symbol, Term, Var
 

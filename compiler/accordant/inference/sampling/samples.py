@@ -18,12 +18,12 @@ from typing import Self
 from msgspec.structs import replace
 
 from accordant.deadline import Deadline
-from accordant.finite.domains.rigid import all_sets, constants, rigid_structure
-from accordant.finite.evaluate import carrier, evaluate
-from accordant.finite.steps.successors import initial_structure
-from accordant.finite.structure import Row, Structure, Value
-from accordant.inference.pending import has_position
+from accordant.finite.domains import Row, Structure, Value, all_sets, constants, rigid_structure
+from accordant.finite.reference import carrier, evaluate
+from accordant.finite.steps import initial_structure
+from accordant.inference.language import has_position
 from accordant.inference.sampling.free_quorums import freed, of_nodes
+from accordant.inference.sampling.random_walks import Walker
 from accordant.inference.sampling.sets import set_constructors
 from accordant.inference.sampling.sizes import ON_LINKS
 from accordant.model.formulas.forms import instantiate
@@ -43,12 +43,9 @@ from accordant.model.term import (
     free_variables,
     negation,
 )
-from accordant.modelcheck.instances.assumed_constants import assumed_constants
-from accordant.modelcheck.instances.random_constants import fitting
-from accordant.modelcheck.instances.scope import Scope, carriers, is_sized, most_faulty
-from accordant.modelcheck.random_walks import Walker
-lazy from accordant.native.build import NoCompiler
-lazy from accordant.native.roam import Roamer
+from accordant.modelcheck.instances import assumed_constants, fitting
+from accordant.modelcheck.sizes import Scope, carriers, is_sized, most_faulty
+lazy from accordant.native import NoCompiler, Roamer
 
 _SETS = 8
 """The most sets of one type that messages may carry in a sample."""

@@ -11,12 +11,12 @@ from functools import partial
 from itertools import product
 from math import prod
 
-from accordant.finite.domains.rigid import constants
-from accordant.inference.keys import keys
+from accordant.finite.domains import constants
+from accordant.inference.language import keys
 from accordant.model.sorts import DeclaredSort, OpaqueSort, OrderedSort, RoleSort
 from accordant.model.system import Model, QuorumLayout, quantities
 from accordant.model.term import Sort
-from accordant.modelcheck.instances.scope import (
+from accordant.modelcheck.sizes import (
     Scope,
     Sizes,
     is_single,

@@ -10,8 +10,8 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 
 from accordant.deadline import spend
-from accordant.finite.steps.successors import machine
-from accordant.finite.structure import Structure
+from accordant.finite.domains import Structure
+from accordant.finite.steps import machine
 from accordant.inference.sampling.columns import Columns
 from accordant.inference.sampling.samples import States
 from accordant.inference.sampling.table import Table

@@ -16,13 +16,13 @@ from operator import or_
 from typing import Final
 from weakref import finalize
 
-from accordant.inference.atoms.atom import FORMALS, Atom
+from accordant.inference.language import FORMALS, Atom
 from accordant.inference.sampling.columns import Columns
 from accordant.inference.sampling.program import AtomLiteral, Program
 from accordant.inference.sampling.samples import Places, Sample
 from accordant.model.system import Model
 from accordant.model.term import BOOL, Sort
-lazy from accordant.native.build import load_beside
+lazy from accordant.native import load_beside
 
 HOLDS: Final = 1
 ALIKE: Final = 2

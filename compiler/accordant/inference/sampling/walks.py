@@ -13,18 +13,23 @@ from typing import cast
 from msgspec import structs
 
 from accordant.deadline import Deadline, spend
-from accordant.finite.domains.collections import computed_sorts
-from accordant.finite.domains.quorums import evaluate_condition
-from accordant.finite.domains.rigid import constants
-from accordant.finite.evaluate import evaluate
-from accordant.finite.operations import rank
-from accordant.finite.runs.sweeps import ghosts
-from accordant.finite.steps.successors import extend, initial_structure
-from accordant.finite.structure import Row, Structure, Value
+from accordant.finite.domains import (
+    Row,
+    Structure,
+    Value,
+    computed_sorts,
+    constants,
+    evaluate_condition,
+    rank,
+)
+from accordant.finite.reference import evaluate
+from accordant.finite.runs import ghosts
+from accordant.finite.steps import extend, initial_structure
+from accordant.inference.language import cases_of, has_variant
 from accordant.inference.sampling import sizes
 from accordant.inference.sampling.query import Query
+from accordant.inference.sampling.random_walks import Solutions, Walker
 from accordant.inference.sampling.sets import set_content
-from accordant.inference.shapes import cases_of, has_variant
 from accordant.model.formulas.forms import replace
 from accordant.model.sorts import IntegerSort, ListSort, OpaqueSort, SetSort
 from accordant.model.system import (
@@ -55,10 +60,8 @@ from accordant.model.term import (
     free_variables,
     subterms,
 )
-from accordant.modelcheck.instances.initial_states import clock_starts, starts, with_clocks_at
-from accordant.modelcheck.instances.scenario_carriers import small_sets
-from accordant.modelcheck.instances.scope import Scope, carriers, quorum_sets
-from accordant.modelcheck.random_walks import Solutions, Walker
+from accordant.modelcheck.instances import clock_starts, starts, with_clocks_at
+from accordant.modelcheck.sizes import Scope, carriers, quorum_sets, small_sets
 from accordant.verdict import Step
 
 _STEPS = (12, 30, 60, 100)

@@ -11,3 +11,13 @@ For a spec with async handlers, the atoms also say where a task waits, whether i
 and what its locals are. The samples then come from executions that pause some tasks while others
 run to their end.
 """
+
+# mypy: implicit-reexport
+
+lazy from accordant.inference.search import cti
+lazy from accordant.inference.search.argument import is_existential, weight
+lazy from accordant.inference.search.cti import CTI, Claim
+lazy from accordant.inference.search.cti_solver import StepSolver
+lazy from accordant.inference.search.induction import Proofs
+lazy from accordant.inference.search.loop import MINIMIZING, LemmaSearch, Stuck
+lazy from accordant.inference.search.sparse import SparseTransition, narrowed

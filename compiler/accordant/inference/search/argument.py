@@ -2,10 +2,10 @@
 
 from collections.abc import Collection, Iterable
 
-from accordant.inference.lemma import Lemma
+from accordant.inference.language import Lemma
 from accordant.inference.search.cti import Claim
 from accordant.model.system import Model
-from accordant.prove.lemmas.fixpoint import reached, self_supporting
+from accordant.prove.lemmas import reached, self_supporting
 
 
 class Argument:

@@ -7,7 +7,7 @@ and *hints*: those that were added to exclude the prover's own counterexamples.
 from collections import Counter, defaultdict
 from dataclasses import replace
 
-from accordant.inference.lemma import Lemma
+from accordant.inference.language import Lemma
 from accordant.inference.search.argument import Argument, is_existential, weight
 from accordant.inference.search.cti import CTI, Claim
 from accordant.inference.search.cti_solver import StepSolver

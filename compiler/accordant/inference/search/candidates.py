@@ -9,12 +9,8 @@ from operator import add
 from typing import Protocol
 
 from accordant.deadline import Deadline, spend
-from accordant.inference.atoms.atom import Atom
-from accordant.inference.atoms.facts import Facts
-from accordant.inference.lemma import Lemma
-from accordant.inference.sampling.evidence import Evidence
-from accordant.inference.sampling.samples import sample_of
-from accordant.inference.sampling.table import ALIKE, HOLDS
+from accordant.inference.language import Atom, Facts, Lemma
+from accordant.inference.sampling import ALIKE, HOLDS, Evidence, sample_of
 from accordant.inference.search.costs import (
     ANNOTATION,
     FOCUSES,

@@ -8,9 +8,8 @@ from collections import Counter
 from collections.abc import Sequence
 from typing import Final, NamedTuple
 
-from accordant.inference.atoms.atom import SENDER, Atom, needs_witness
-from accordant.inference.lemma import Lemma
-from accordant.inference.sampling.table import ALIKE, HOLDS
+from accordant.inference.language import SENDER, Atom, Lemma, needs_witness
+from accordant.inference.sampling import ALIKE, HOLDS
 from accordant.inference.search.explain import ANY_COST, NEVER
 from accordant.model.slicing import ghosts
 from accordant.model.sorts import OrderedSort

@@ -9,13 +9,13 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from itertools import product
 
-from accordant.finite.structure import Structure
-from accordant.inference.lemma import Lemma
-from accordant.inference.sampling.samples import Column, Places, Sample
+from accordant.finite.domains import Structure
+from accordant.inference.language import Lemma
+from accordant.inference.sampling import Column, Places, Sample
 from accordant.model.sorts import OrderedSort
 from accordant.model.system import Assertion, Model, Property
 from accordant.model.term import BOOL, Sort, Symbol
-from accordant.modelcheck.bmc.transition import Core
+from accordant.modelcheck.circuits import Core
 from accordant.verdict import Step
 
 type Claim = Property | Assertion | Lemma

@@ -11,20 +11,25 @@ from functools import partial
 from itertools import chain, combinations, product
 
 from accordant.deadline import Deadline
-from accordant.finite.fast.rows import projection
-from accordant.finite.structure import Structure
-from accordant.inference.atoms.atom import Atom
-from accordant.inference.lemma import Lemma, Part
-from accordant.inference.pending import scoped
-from accordant.inference.printing.tasks import TaskNames
+from accordant.finite.domains import Structure
+from accordant.finite.fast import projection
+from accordant.inference.language import Atom, Lemma, Part, scoped
+from accordant.inference.printing import TaskNames
 from accordant.inference.search.cti import CTI, Claim
 from accordant.model.sorts import OpaqueSort, RoleSort, SetSort
 from accordant.model.system import Action, Assertion, Model, Property
 from accordant.model.term import BOOL, Sort, symbols_of
-from accordant.modelcheck.bmc.ground import Grounder
-from accordant.modelcheck.bmc.sat import FALSE_LITERAL, TRUE_LITERAL, Clause, Literal, Solver
-from accordant.modelcheck.bmc.transition import Transition, counted
-from accordant.modelcheck.instances.scope import Scope
+from accordant.modelcheck.circuits import (
+    FALSE_LITERAL,
+    TRUE_LITERAL,
+    Clause,
+    Grounder,
+    Literal,
+    Solver,
+    Transition,
+    counted,
+)
+from accordant.modelcheck.sizes import Scope
 
 type Row = tuple[int, ...]
 

@@ -17,9 +17,9 @@ from typing import Final
 lazy from pysat.examples.rc2 import RC2
 lazy from pysat.formula import WCNF
 
-from accordant.inference.atoms.atom import NEVER as NEVER
-from accordant.inference.atoms.facts import Facts, idle
-from accordant.inference.sampling.table import CompiledTable, PlainTable, Table, library, packed
+from accordant.inference.language import NEVER as NEVER
+from accordant.inference.language import Facts, idle
+from accordant.inference.sampling import CompiledTable, PlainTable, Table, library, packed
 
 _ELEMENT = 2
 """The cost of each element that an explanation mentions."""

@@ -7,11 +7,9 @@ would then need its own lemma.
 from collections.abc import Sequence
 from itertools import combinations, compress, product
 
-from accordant.inference.atoms.atom import Atom, needs_witness
-from accordant.inference.atoms.entailment import entails
-from accordant.inference.atoms.facts import Fact, Facts
-from accordant.inference.lemma import Lemma
-from accordant.inference.sampling.evidence import Evidence
+from accordant.inference.atoms import entails
+from accordant.inference.language import Atom, Fact, Facts, Lemma, needs_witness
+from accordant.inference.sampling import Evidence
 from accordant.inference.search.explain import Finder
 from accordant.model.term import Term, Var
 

@@ -11,18 +11,24 @@ from itertools import islice, product
 from math import prod
 
 from accordant.deadline import Deadline, OutOfTime
-from accordant.finite.evaluate import carrier, evaluate
-from accordant.finite.structure import Structure, Value
-from accordant.inference.lemma import Lemma
+from accordant.finite.domains import Structure, Value
+from accordant.finite.reference import carrier, evaluate
+from accordant.inference.houdini import Selection
+from accordant.inference.language import Lemma
 from accordant.inference.search.cti import CTI, Claim
-from accordant.inference.selection import Selection
 from accordant.model.system import Action, Assertion, Model, Property
 from accordant.model.term import BOOL, Apply, Or, Quantified, Term, Var, children, symbols_of
-from accordant.modelcheck.bmc.transition import Core
+from accordant.modelcheck.circuits import Core
 from accordant.prove.goals import Task
-from accordant.prove.solvers.blocking import BlockingInstantiation, TightInstantiation
-from accordant.prove.solvers.instantiation import HORIZON, WORK, Instantiation, Result
-from accordant.prove.solvers.session import TURN
+from accordant.prove.solvers import (
+    HORIZON,
+    TURN,
+    WORK,
+    BlockingInstantiation,
+    Instantiation,
+    Result,
+    TightInstantiation,
+)
 from accordant.verdict import Step
 
 _NEAR, _ELEMENTS = 7, 64

@@ -11,7 +11,7 @@ from accordant.inference.sampling import sizes
 from accordant.inference.search.cti import Claim
 from accordant.inference.search.cti_solver import StepSolver
 from accordant.model.system import Action
-from accordant.modelcheck.instances.scope import Scope
+from accordant.modelcheck.sizes import Scope
 
 _GROUNDING = 5.0
 """The most work for grounding one instance."""

@@ -13,10 +13,9 @@ from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable
 from dataclasses import dataclass, field
 
-from accordant.finite.steps.successors import machine
-from accordant.inference.lemma import Lemma
-from accordant.inference.sampling import sizes
-from accordant.inference.sampling.evidence import Evidence
+from accordant.finite.steps import machine
+from accordant.inference.language import Lemma
+from accordant.inference.sampling import Evidence, sizes
 from accordant.inference.search.argument import Argument, price, weight
 from accordant.inference.search.attempts import Attempts
 from accordant.inference.search.candidates import Explainer, Generalizer
@@ -25,7 +24,7 @@ from accordant.inference.search.cti_solver import StepSolver
 from accordant.inference.search.induction import Proofs
 from accordant.inference.search.instances import Instances
 from accordant.inference.search.provenance import origins
-from accordant.modelcheck.instances.scope import Scope
+from accordant.modelcheck.sizes import Scope
 
 MINIMIZING = 8.0
 """The work budget for removing redundant lemmas."""
@@ -73,7 +72,7 @@ class _Support:
     replaced: int = 0
 
 
-class Search:
+class LemmaSearch:
     """Builds the `argument` for a model; `steps` is the solver for the current instance."""
 
     def __init__(

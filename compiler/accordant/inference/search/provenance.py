@@ -8,10 +8,9 @@ effect (Zhang and others, Basilisk, 2025). Functional dependencies are mined too
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import product
 
-from accordant.inference.atoms.atom import NEVER, Atom, byzantine_nodes, growing
-from accordant.inference.atoms.entailment import entails
-from accordant.inference.lemma import Lemma, Part
-from accordant.inference.sampling.evidence import Evidence
+from accordant.inference.atoms import entails
+from accordant.inference.language import NEVER, Atom, Lemma, Part, byzantine_nodes, growing
+from accordant.inference.sampling import Evidence
 from accordant.model.formulas.substitute import bound_variables
 from accordant.model.layout import VariableLayout, symbols_in
 from accordant.model.sorts import OrderedSort

@@ -11,8 +11,8 @@ from collections.abc import Callable, Collection, Iterator, Sequence
 from msgspec.structs import replace
 
 from accordant.deadline import Deadline
-from accordant.finite.structure import Row, Structure
-from accordant.inference.atoms.atom import witnessed
+from accordant.finite.domains import Row, Structure
+from accordant.inference.language import witnessed
 from accordant.model.formulas.forms import instantiate, numbered, rebuild, rename, transform
 from accordant.model.formulas.substitute import exists_conjunction
 from accordant.model.formulas.tags import paddings
@@ -29,10 +29,8 @@ from accordant.model.term import (
     implication,
     symbols_of,
 )
-from accordant.modelcheck.bmc.ground import Formula, Grounder
-from accordant.modelcheck.bmc.sat import Literal
-from accordant.modelcheck.bmc.transition import Core, Transition
-from accordant.modelcheck.instances.scope import Scope
+from accordant.modelcheck.circuits import Core, Formula, Grounder, Literal, Transition
+from accordant.modelcheck.sizes import Scope
 
 _SLOTS = 3
 """The most messages of one kind in a state."""

@@ -6,10 +6,8 @@ the promised one where "no greater" would do.
 
 from collections.abc import Callable, Iterator, Sequence
 
-from accordant.inference.atoms.atom import NEVER, Atom, canonicalize
-from accordant.inference.atoms.members import Members
-from accordant.inference.keys import keys
-from accordant.inference.lemma import Lemma, Part
+from accordant.inference.atoms import Members
+from accordant.inference.language import NEVER, Atom, Lemma, Part, canonicalize, keys
 from accordant.model.system import Model
 from accordant.model.term import Apply, Element, Equal, Term
 

@@ -7,6 +7,9 @@ This is exact: terms are total, so in each state the parameter has exactly one v
 Inlined terms suit the back ends better while they are small: invariant inference takes its atoms
 from them, and joins are planned from their equations. So a handler is lowered inline first, and
 again with sharing if one of its terms exceeds `INLINE`.
+
+A term that uses such a parameter still depends on the variables in its value, but no longer
+mentions them. So call `Action.unfolded` before you collect what a term depends on.
 """
 
 from dataclasses import replace

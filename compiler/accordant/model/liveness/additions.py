@@ -5,7 +5,7 @@ their locals are. The added steps say what follows for the states in between.
 
 Nothing here is trusted. `extended` changes only the `proof` of a claim, and the rule in
 `liveness_rule.py` is sound for any steps without stray variables. So a wrong step makes an
-obligation fail, like a written one. `pipeline/proof/liveness_additions.py` chooses the additions.
+obligation fail, like a written one. `pipeline/proof/liveness/` chooses the additions.
 """
 
 from collections.abc import Iterator, Sequence

@@ -10,13 +10,13 @@ from math import prod
 from random import Random
 from typing import Final, NamedTuple
 
-from accordant.finite.domains.links import burst
+from accordant.finite.domains import burst
 from accordant.model.sorts import OpaqueSort, RoleSort
 from accordant.model.system import Model
 from accordant.model.term import BOOL
 from accordant.modelcheck.instances.enumeration import can_list, enlarged
 from accordant.modelcheck.instances.needs import Needs
-from accordant.modelcheck.instances.scope import (
+from accordant.modelcheck.sizes import (
     Scope,
     Sizes,
     drawn_sorts,

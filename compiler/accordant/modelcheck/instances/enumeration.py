@@ -10,20 +10,25 @@ from itertools import combinations_with_replacement, islice, product
 from operator import mul
 from typing import Final
 
-from accordant.finite.domains.links import burst
-from accordant.finite.domains.quorums import quorum_number
+from accordant.finite.domains import burst, quorum_number
 from accordant.model.sorts import OpaqueSort, RoleSort
 from accordant.model.system import Linearizability, Model, QuorumLayout
 from accordant.model.thresholds import quantities
-from accordant.modelcheck.instances.lengths import longest
+from accordant.modelcheck.executions import claims, untimed
 from accordant.modelcheck.instances.needs import Needs, least_quorum, value_quorums
 from accordant.modelcheck.instances.needs import meets as meets_needs
-from accordant.modelcheck.instances.scope import (
+from accordant.modelcheck.instances.slots import (
+    OPERATIONS,
+    begins_operation,
+    identifier_sorts,
+)
+from accordant.modelcheck.sizes import (
     Scope,
     Sizes,
     counted_roles,
     faults,
     is_single,
+    longest,
     sized_sorts,
     uniform_scopes,
     varied,
@@ -31,12 +36,6 @@ from accordant.modelcheck.instances.scope import (
     with_parameters,
     with_range,
 )
-from accordant.modelcheck.linearizability.slots import (
-    OPERATIONS,
-    begins_operation,
-    identifier_sorts,
-)
-from accordant.modelcheck.untimed import claims, untimed
 
 type _Named = tuple[tuple[str, int], ...]
 

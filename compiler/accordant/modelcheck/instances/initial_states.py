@@ -11,14 +11,20 @@ from math import prod
 from typing import cast
 
 from accordant.deadline import Deadline, spend
-from accordant.finite.domains.collections import Range, computed_sorts
-from accordant.finite.domains.integers import OTHER, is_keyed, with_own_integers
-from accordant.finite.domains.quorums import evaluate_condition
-from accordant.finite.domains.rigid import constants
-from accordant.finite.domains.ticks import durations
-from accordant.finite.evaluate import evaluate
-from accordant.finite.steps.successors import initial_structure, rigid_structure
-from accordant.finite.structure import Row, Structure, Value
+from accordant.finite.domains import (
+    OTHER,
+    Range,
+    Row,
+    Structure,
+    Value,
+    computed_sorts,
+    constants,
+    evaluate_condition,
+    is_keyed,
+    with_own_integers,
+)
+from accordant.finite.reference import evaluate
+from accordant.finite.steps import durations, initial_structure, rigid_structure
 from accordant.model.formulas.forms import transform
 from accordant.model.formulas.substitute import bound_variables
 from accordant.model.sorts import RoleSort
@@ -36,8 +42,7 @@ from accordant.model.term import (
     subterms,
     symbols_of,
 )
-from accordant.modelcheck.instances.assumed_constants import Meaning, assumed_constants
-from accordant.modelcheck.instances.scope import is_sized
+from accordant.modelcheck.instances.constant_values import Meaning, assumed_constants
 from accordant.modelcheck.instances.shared_constants import (
     CLASSES,
     NAMED,
@@ -45,6 +50,7 @@ from accordant.modelcheck.instances.shared_constants import (
     has_shared,
     representatives,
 )
+from accordant.modelcheck.sizes import is_sized
 
 _CONSTANTS = 16
 """The most interpretations of the roles' constants that are enumerated."""

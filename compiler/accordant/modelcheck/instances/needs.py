@@ -9,8 +9,7 @@ from functools import lru_cache
 from itertools import product
 
 from accordant.deadline import OutOfTime, allowance
-from accordant.finite.domains.integers import has_computed_values
-from accordant.finite.domains.quorums import evaluate_condition
+from accordant.finite.domains import evaluate_condition, has_computed_values
 from accordant.model.formulas.membership import mentioned
 from accordant.model.sorts import OpaqueSort, OrderedSort, RoleSort, SetSort
 from accordant.model.system import Model, QuorumLayout
@@ -33,8 +32,8 @@ from accordant.model.term import (
     implication,
     symbols_of,
 )
-from accordant.modelcheck.instances.scope import Scope
-lazy from accordant.modelcheck.bmc.transition import State, Transition
+from accordant.modelcheck.sizes import Scope
+lazy from accordant.modelcheck.circuits import State, Transition
 
 type Needs = Mapping[str, int]
 """Least sizes by the name of the sort. Sorts that need only one element are left out."""

@@ -12,9 +12,7 @@ from itertools import cycle
 from msgspec.structs import replace
 
 from accordant.deadline import Deadline, OutOfTime
-from accordant.finite.domains.integers import has_computed_values
-from accordant.finite.domains.rigid import constants
-from accordant.finite.structure import Structure
+from accordant.finite.domains import Structure, constants, has_computed_values
 from accordant.model.system import Action, Axiom, Model
 from accordant.model.term import (
     BOOL,
@@ -25,11 +23,9 @@ from accordant.model.term import (
     free_variables,
     symbols_of,
 )
-from accordant.modelcheck.bmc.ground import Grounder
-from accordant.modelcheck.bmc.sat import Literal
-from accordant.modelcheck.bmc.transition import State
-from accordant.modelcheck.instances.scope import Scope, sized_sorts
-lazy from accordant.modelcheck.small_instance.constants import initial_states
+from accordant.modelcheck.circuits import Grounder, Literal, State
+from accordant.modelcheck.sizes import Scope, sized_sorts
+lazy from accordant.modelcheck.small_instance import initial_states
 
 _VALUES = 3
 """How many values opaque and ordered types have at least; there is one for each node."""

@@ -8,11 +8,10 @@ from collections.abc import Hashable, Iterator, Mapping, Sequence
 from itertools import permutations, product
 from math import factorial, prod
 
-from accordant.finite.domains.rigid import constants
-from accordant.finite.structure import Row, Value
+from accordant.finite.domains import Row, Value, constants
 from accordant.model.system import Model
 from accordant.model.term import BOOL, Sort, Symbol
-from accordant.modelcheck.instances.assumed_constants import Meaning
+from accordant.modelcheck.instances.constant_values import Meaning
 
 CLASSES, NAMED = 32, 256
 """The most values that are checked: up to symmetry, and where a scenario names the nodes."""

@@ -23,40 +23,41 @@ from msgspec.structs import replace
 
 from accordant.cache import Cache, key_of
 from accordant.deadline import Deadline, OutOfTime, allowance, limited, time_left, working_on
-from accordant.finite.runs.histories import History
-from accordant.finite.steps.successors import initial_structure, machine
-from accordant.finite.structure import Structure
+from accordant.finite.domains import Structure
+from accordant.finite.runs import History
+from accordant.finite.steps import initial_structure, machine
 from accordant.heuristics import heuristic
 from accordant.model.slicing import relevant
 from accordant.model.sorts import ListSort, RoleSort
 from accordant.model.system import GivenStep, Linearizability, Model, Property, Scenario
 from accordant.model.term import Symbol, symbols_of
 from accordant.modelcheck import LATE, MORE_TIME, RAISE_LIMITS
-from accordant.modelcheck.bug_search import Search, SearchOptions
-from accordant.modelcheck.code_parts import Branch, parts_run, sensors
-from accordant.modelcheck.confirm import confirmed
-from accordant.modelcheck.explicit.breadth_first import EvaluatedVisit, NativeVisit, Visit
-from accordant.modelcheck.explicit.exhaustive import begin, shortest_bound
-from accordant.modelcheck.instances.enumeration import operation_scopes
-from accordant.modelcheck.instances.scope import Scope, voters_of
-from accordant.modelcheck.instances.thresholds import beyond_thresholds
-from accordant.modelcheck.linearizability.long_histories import LongHistories
-from accordant.modelcheck.linearizability.slots import (
+from accordant.modelcheck.bugs import NoveltySearch, SearchOptions, ViolationSearch
+from accordant.modelcheck.executions import (
+    claims,
+    confirmed,
+    is_broken,
+    replay,
+    retimed,
+    shortened,
+    untimed,
+)
+from accordant.modelcheck.exercise import Branch, parts_run, sensors
+from accordant.modelcheck.explore import EvaluatedVisit, NativeVisit, Visit, begin, shortest_bound
+from accordant.modelcheck.instances import (
     MOST_OPERATIONS,
     OPERATIONS,
     begins_operation,
     identifier_sorts,
+    operation_scopes,
     progress_of,
     with_losses,
     with_slots,
 )
-from accordant.modelcheck.novelty.search import NoveltySearch
-from accordant.modelcheck.replay import is_broken, replay
+from accordant.modelcheck.linearizability.long_histories import LongHistories
 from accordant.modelcheck.scenarios import check as scenarios
-from accordant.modelcheck.shortening import shortened
-from accordant.modelcheck.untimed import claims, retimed, untimed
-from accordant.native.build import NoCompiler, TooLarge, compiler
-from accordant.native.engine import Limits, Stop
+from accordant.modelcheck.sizes import Scope, beyond_thresholds, voters_of
+from accordant.native import Limits, NoCompiler, Stop, TooLarge, compiler
 from accordant.verdict import (
     Cause,
     Explored,
@@ -277,7 +278,7 @@ class _Survey:
         if reason:  # solvers and random executions may still get further
             derived = with_slots(self._model, self._claim, OPERATIONS)
             with suppress(OutOfTime):
-                found = Search(derived).find_violation(None, self._deadline.work_left / 2)
+                found = ViolationSearch(derived).find_violation(None, self._deadline.work_left / 2)
                 if isinstance(found, Reachable):
                     return confirmed(derived, found)
         return Unknown(
@@ -299,7 +300,9 @@ class _Survey:
         growing = {n: size for n, size in needs.items() if n not in self._sizes}
         # So few operations cannot use many values.
         novelty = NoveltySearch(derived, [growing], seed, self._sizes, draws_large=False)
-        search = Search(derived, SearchOptions(seed=seed, sizes=self._sizes), [growing], novelty)
+        search = ViolationSearch(
+            derived, SearchOptions(seed=seed, sizes=self._sizes), [growing], novelty
+        )
         obstacle = "that search has failed"
         with heuristic("the deep search"):
             if (found := search.find([self._claim.name], _DEEP_WORK)) is not None:

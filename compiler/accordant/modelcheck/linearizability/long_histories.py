@@ -19,23 +19,24 @@ from accordant_runtime.history.operation import Operation
 from msgspec.structs import replace
 
 from accordant.deadline import Deadline, allowance, spend
-from accordant.finite.domains.integers import counter_literals
-from accordant.finite.runs.histories import History, SequentialObject
-from accordant.finite.steps.successors import machine
-from accordant.finite.structure import Structure
+from accordant.finite.domains import Structure, counter_literals
+from accordant.finite.runs import History, SequentialObject
+from accordant.finite.steps import machine
 from accordant.heuristics import heuristic
 from accordant.model.system import Linearizability, Model
-from accordant.modelcheck.instances.drawn import Draws
-from accordant.modelcheck.instances.scope import Scope, drawn_sorts
-from accordant.modelcheck.instances.thresholds import beyond_thresholds
-from accordant.modelcheck.linearizability.slots import identifier_sorts
-from accordant.modelcheck.novelty.executions import replayed, step_to
-from accordant.modelcheck.novelty.instances import initial_states, with_drawn_constants
-from accordant.modelcheck.novelty.stepper import Point, Stepper
-from accordant.modelcheck.novelty.walks import FAULTS, walk
-from accordant.modelcheck.replay import ReplayError
-from accordant.modelcheck.shortening import with_fewer_values
-from accordant.modelcheck.shrinking import shrunk
+from accordant.modelcheck.bugs import (
+    FAULTS,
+    Point,
+    Stepper,
+    initial_states,
+    replayed,
+    step_to,
+    walk,
+    with_drawn_constants,
+)
+from accordant.modelcheck.executions import ReplayError, shrunk, with_fewer_values
+from accordant.modelcheck.instances import Draws, identifier_sorts
+from accordant.modelcheck.sizes import Scope, beyond_thresholds, drawn_sorts
 from accordant.verdict import DeepBound, Reachable, Step, Trace
 
 LONGEST: Final = 24

@@ -11,3 +11,9 @@ soundness argument.
 These graphs have no clocks. Where guards or the claim read one, only `concrete` applies, which can
 only refute.
 """
+
+# mypy: implicit-reexport
+
+lazy from accordant.modelcheck.liveness.eventually import decide_eventually
+lazy from accordant.modelcheck.liveness.possible import decide_possible
+lazy from accordant.modelcheck.liveness.probe import Probe

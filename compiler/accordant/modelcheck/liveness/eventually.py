@@ -30,36 +30,47 @@ from msgspec import structs
 
 from accordant.cache import Cache
 from accordant.deadline import Deadline, allowance
-from accordant.finite.domains.integers import with_integers
-from accordant.finite.domains.links import compacted
-from accordant.finite.structure import Row
+from accordant.finite.domains import Row, compacted, with_integers
 from accordant.model.system import Eventuality, Model
 from accordant.model.term import Sort
 from accordant.modelcheck import LIVENESS_STATES
-from accordant.modelcheck.code_parts import Branch
-from accordant.modelcheck.instances.initial_states import starts
-from accordant.modelcheck.instances.scope import BUDGETS, Scope, size_option
-from accordant.modelcheck.liveness.all_kinds import says_more, second_model, second_work
-from accordant.modelcheck.liveness.bounds import is_cut_short
-from accordant.modelcheck.liveness.confirm_fairness import omitted_integers, unfairness
-from accordant.modelcheck.liveness.draws import with_draws
-from accordant.modelcheck.liveness.fair_cycles import fair_part, loop
-from accordant.modelcheck.liveness.fairness import FULL, REPEATED, labelled
-from accordant.modelcheck.liveness.instances import Survey, Verdict, with_sets
-from accordant.modelcheck.liveness.labelled import STAGE, Instance
-from accordant.modelcheck.liveness.lasso import refutation
-from accordant.modelcheck.liveness.left_out import lack_cause
-from accordant.modelcheck.liveness.links import collapsed
-from accordant.modelcheck.liveness.livelock import find_livelock, raised_sorts, shiftable
-from accordant.modelcheck.liveness.observed import observed_terms
+from accordant.modelcheck.executions import ReplayError, retimed, untimed
+from accordant.modelcheck.exercise import Branch
+from accordant.modelcheck.instances import starts
+from accordant.modelcheck.liveness.fairness import (
+    FULL,
+    REPEATED,
+    Omission,
+    collapsed,
+    concluded,
+    depends_on_time,
+    labelled,
+    lack_cause,
+    observed_terms,
+    placed,
+    with_draws,
+)
+from accordant.modelcheck.liveness.graphs import (
+    STAGE,
+    VISIT,
+    Instance,
+    fair_part,
+    find_livelock,
+    is_cut_short,
+    loop,
+    raised_sorts,
+    refutation,
+    says_more,
+    second_model,
+    second_work,
+    shiftable,
+)
+from accordant.modelcheck.liveness.new_values import omitted_integers, unfairness
 from accordant.modelcheck.liveness.probe import Probe
-from accordant.modelcheck.liveness.reductions import Omission, concluded
-from accordant.modelcheck.liveness.refusals import depends_on_time, placed
-from accordant.modelcheck.liveness.stable.check import StableNetwork
-from accordant.modelcheck.liveness.state_graph import VISIT
-from accordant.modelcheck.replay import ReplayError
-from accordant.modelcheck.untimed import retimed, untimed
-from accordant.native.build import TooLarge
+from accordant.modelcheck.liveness.stable import StableNetwork
+from accordant.modelcheck.liveness.survey import Survey, Verdict, with_sets
+from accordant.modelcheck.sizes import BUDGETS, Scope, size_option
+from accordant.native import TooLarge
 from accordant.verdict import (
     Cause,
     Endless,
@@ -94,7 +105,7 @@ _FURTHER = (4, 7)
 """Ordered values above zero, for each owner, in further attempts at an instance that is open."""
 
 
-def decide(
+def decide_eventually(
     model: Model,
     eventuality: Eventuality,
     work: float,
@@ -214,7 +225,7 @@ class _LeadsTo(Survey):
         states: int,
         sizes: Mapping[str, int],
     ) -> None:
-        super().__init__(model, labelled(model, claim), deadline, states, sizes, claim)
+        super().__init__(model, labelled(model, claim), deadline, states, sizes, claim=claim)
         self._claim = claim
         self._due, self._comes = set[Scope](), False
 

@@ -34,51 +34,69 @@ from msgspec.structs import replace
 
 from accordant.cache import Cache
 from accordant.deadline import Deadline, allowance, optional_time, uncounted
-from accordant.finite.domains.collections import collection_sorts, computed_sorts, sorts_inside
-from accordant.finite.domains.integers import inputs, setting_values
-from accordant.finite.domains.links import compacted, observed
-from accordant.finite.domains.settings import settled_inputs
-from accordant.finite.evaluate import evaluate
-from accordant.finite.runs.sweeps import sweeps
-from accordant.finite.steps.priority import HandlerPriority, after_questions, event_inputs
-from accordant.finite.steps.stepping import Change
-from accordant.finite.steps.successors import (
+from accordant.finite import Unbounded, with_more_sets, with_more_values
+from accordant.finite.domains import (
+    Row,
+    Structure,
+    Value,
+    collection_sorts,
+    compacted,
+    computed_sorts,
+    inputs,
+    observed,
+    setting_values,
+    sorts_inside,
+)
+from accordant.finite.reference import evaluate, settled_inputs
+from accordant.finite.runs import sweeps
+from accordant.finite.steps import (
+    Change,
+    HandlerPriority,
+    after_questions,
+    event_inputs,
     machine,
 )
-from accordant.finite.structure import Row, Structure, Value
-from accordant.finite.unbounded import Unbounded, with_more_sets, with_more_values
 from accordant.model.formulas.substitute import bound_variables
 from accordant.model.layout import leaves
 from accordant.model.sorts import SetSort
 from accordant.model.system import Action, Crashed, Forged, Model, Possibility
 from accordant.model.term import INT, Sort, Symbol, Term, Var, symbols_of
 from accordant.modelcheck import LIVENESS_STATES
-from accordant.modelcheck.code_parts import Branch
-from accordant.modelcheck.instances.cutoff import NOTHING, SpareValues
-from accordant.modelcheck.instances.initial_states import Keys
-from accordant.modelcheck.instances.scope import Scope
-from accordant.modelcheck.liveness.all_kinds import says_more, second_model, second_work
-from accordant.modelcheck.liveness.calls import delays, named
-from accordant.modelcheck.liveness.draws import (
+from accordant.modelcheck.bugs import delayed_calls
+from accordant.modelcheck.executions import untimed
+from accordant.modelcheck.exercise import Branch
+from accordant.modelcheck.instances import Keys
+from accordant.modelcheck.liveness.fairness import (
+    LOSS,
+    NamedValues,
+    Refusal,
+    UsedUp,
+    delays,
+    depends_on_time,
     holders,
     in_use,
+    looked_at,
+    named,
+    orders,
+    other_pick,
+    placed,
     recyclable,
     recycled,
     with_any_late_values,
     with_draws,
+    with_endless_copies,
+    with_loss,
+    with_orders,
 )
-from accordant.modelcheck.liveness.fairness import looked_at
-from accordant.modelcheck.liveness.instances import Prober, Survey, with_ticks
-from accordant.modelcheck.liveness.labelled import Instance
-from accordant.modelcheck.liveness.links import with_endless_copies
-from accordant.modelcheck.liveness.loss import LOSS, with_loss
-from accordant.modelcheck.liveness.named_values import NamedValues
-from accordant.modelcheck.liveness.picks import orders, other_pick, with_orders
-from accordant.modelcheck.liveness.refusals import Refusal, depends_on_time, placed
-from accordant.modelcheck.liveness.state_graph import EXPANSION
-from accordant.modelcheck.liveness.used_up import UsedUp
-from accordant.modelcheck.novelty.sparse import delayed_calls
-from accordant.modelcheck.untimed import untimed
+from accordant.modelcheck.liveness.graphs import (
+    EXPANSION,
+    Instance,
+    says_more,
+    second_model,
+    second_work,
+)
+from accordant.modelcheck.liveness.survey import Prober, Survey, with_ticks
+from accordant.modelcheck.sizes import NOTHING, Scope, SpareValues
 from accordant.verdict import (
     Cause,
     PossibilityResult,
@@ -107,7 +125,7 @@ _WITH_LOSS = 20
 """Only instances within the limit on states divided by this are checked with lost messages."""
 
 
-def decide(
+def decide_possible(
     model: Model,
     possibility: Possibility,
     work: float,

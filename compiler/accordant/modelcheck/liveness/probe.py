@@ -17,7 +17,7 @@ from typing import Final, cast
 from msgspec.structs import replace
 
 from accordant.deadline import OutOfTime, allowance, uncounted, working_on
-from accordant.finite.structure import Structure
+from accordant.finite.domains import Structure
 from accordant.heuristics import heuristic
 from accordant.model.sorts import ListSort
 from accordant.model.system import (
@@ -32,19 +32,14 @@ from accordant.model.system import (
     TimedOut,
 )
 from accordant.model.term import INT, TRUE
-from accordant.modelcheck.instances.enumeration import paired_scopes, probe_scopes
-from accordant.modelcheck.instances.initial_states import starts
-from accordant.modelcheck.instances.scope import BUDGETS, Scope, with_parameters
-from accordant.modelcheck.liveness.concrete.following import SimulatedStep
-from accordant.modelcheck.liveness.concrete.lassos import Lassos
-from accordant.modelcheck.liveness.instances import Survey, with_sets
+from accordant.modelcheck.bugs import Candidate, Goal, Instance, Point, Stalls, initial_states
+from accordant.modelcheck.instances import paired_scopes, probe_scopes, starts
+from accordant.modelcheck.liveness.concrete import Lassos, SimulatedStep
 from accordant.modelcheck.liveness.possible import counts
 from accordant.modelcheck.liveness.probe_graph import ProbeGraph
-from accordant.modelcheck.novelty.description import Goal
-from accordant.modelcheck.novelty.instances import Instance, initial_states
-from accordant.modelcheck.novelty.stalls import Candidate, Stalls
-from accordant.modelcheck.novelty.stepper import Point
-from accordant.native.build import NoCompiler, TooLarge
+from accordant.modelcheck.liveness.survey import Survey, with_sets
+from accordant.modelcheck.sizes import BUDGETS, Scope, with_parameters
+from accordant.native import NoCompiler, TooLarge
 from accordant.verdict import DeepBound, Reachable, Unknown, joined
 
 _WORK: Final = 2.0
@@ -97,7 +92,7 @@ class Probe:
         found, self.obstacle = None, _FAILED
         with heuristic("the search from deep states"):
             own = survey.forked()
-            search = _Search(self._model, self._claim, own, self.seed)
+            search = _DeepStateSearch(self._model, self._claim, own, self.seed)
             found = search.counterexample(self.needs)
             self.doubt = own.doubt
             self.bound, self.was_due = joined(search.bounds[::-1]), search.was_due
@@ -106,7 +101,7 @@ class Probe:
         return found
 
 
-class _Search:
+class _DeepStateSearch:
     """One run of a probe."""
 
     def __init__(

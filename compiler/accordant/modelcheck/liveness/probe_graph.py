@@ -18,16 +18,15 @@ from typing import Final, NamedTuple
 from msgspec.structs import replace
 
 from accordant.deadline import OutOfTime, allowance, spend
-from accordant.finite.structure import Row, Structure
+from accordant.finite.domains import Row, Structure
 from accordant.model.system import Action, Eventuality, Recovered, Started
 from accordant.model.term import BOOL, Symbol
-from accordant.modelcheck.instances.scope import Scope
+from accordant.modelcheck.bugs import TAIL, Candidate, Point
+from accordant.modelcheck.executions import shrunk
 from accordant.modelcheck.liveness.fairness import Labelled
-from accordant.modelcheck.liveness.instances import Survey
-from accordant.modelcheck.liveness.stable.phases import SUFFIX
-from accordant.modelcheck.novelty.stalls import TAIL, Candidate
-from accordant.modelcheck.novelty.stepper import Point
-from accordant.modelcheck.shrinking import shrunk
+from accordant.modelcheck.liveness.stable import SUFFIX
+from accordant.modelcheck.liveness.survey import Survey
+from accordant.modelcheck.sizes import Scope
 from accordant.verdict import Reachable
 
 _FURTHER: Final = 300

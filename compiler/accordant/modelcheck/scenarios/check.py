@@ -19,15 +19,18 @@ from msgspec import structs
 from accordant.cache.hints import NO_HINTS, Hints
 from accordant.deadline import Deadline, OutOfTime, allowance
 from accordant.diagnostics import Span
-from accordant.finite.domains.clock_taint import has_ticks
-from accordant.finite.domains.collections import collection_sorts, computed_sorts
-from accordant.finite.domains.quorums import evaluate_condition
-from accordant.finite.domains.rigid import constants
-from accordant.finite.domains.settings import KINDS_WORK, has_few_steps, with_settings
-from accordant.finite.steps.obstacles import false_conjuncts
-from accordant.finite.steps.priority import with_earlier_answers
-from accordant.finite.steps.successors import machine
-from accordant.finite.structure import Row, Structure, Value
+from accordant.finite.domains import (
+    Row,
+    Structure,
+    Value,
+    collection_sorts,
+    computed_sorts,
+    constants,
+    evaluate_condition,
+    has_ticks,
+)
+from accordant.finite.reference import KINDS_WORK, has_few_steps, with_settings
+from accordant.finite.steps import false_conjuncts, machine, with_earlier_answers
 from accordant.model.system import (
     Action,
     Forged,
@@ -50,23 +53,24 @@ from accordant.model.term import (
     symbols_of,
 )
 from accordant.model.text import show_condition, show_term
-from accordant.modelcheck.instances.cutoff import SpareValues
-from accordant.modelcheck.instances.initial_states import are_all, starts
-from accordant.modelcheck.instances.scenario_carriers import (
-    fixed_constants,
-    has_all_sets,
-    instance,
-    owners,
-)
-from accordant.modelcheck.instances.scope import Scope, drawn_sorts, quorum_sets
-from accordant.modelcheck.novelty.budgets import has_wide_states
+from accordant.modelcheck.bugs import has_wide_states
+from accordant.modelcheck.executions import retimed, untimed
+from accordant.modelcheck.instances import are_all, starts
 from accordant.modelcheck.scenarios.model import END, ScenarioModel
 from accordant.modelcheck.scenarios.native import seek
 from accordant.modelcheck.scenarios.saved import SavedRun, followed, steps_of
 from accordant.modelcheck.scenarios.stages import ScenarioVisit
-from accordant.modelcheck.untimed import retimed, untimed
-from accordant.native.build import NoCompiler, compiler
-from accordant.native.engine import Stop
+from accordant.modelcheck.sizes import (
+    Scope,
+    SpareValues,
+    drawn_sorts,
+    fixed_constants,
+    has_all_sets,
+    instance,
+    owners,
+    quorum_sets,
+)
+from accordant.native import NoCompiler, Stop, compiler
 from accordant.verdict import (
     Cause,
     Impossible,
@@ -77,8 +81,8 @@ from accordant.verdict import (
     Unknown,
     has_cause,
 )
+lazy from accordant.modelcheck.explore import with_named_fields
 lazy from accordant.modelcheck.scenarios.novelty import matching
-lazy from accordant.modelcheck.timed_calls import with_named_fields
 
 _FURTHER = ((0, 0), (2, 0), (2, 2), (6, 6), (16, 16))
 """How many more values there are of each ordered sort than are likely to be needed, in turn.
@@ -153,7 +157,7 @@ def _as_saved(model: Model, scenario: Scenario, hints: Hints) -> Reachable | Non
     for saved in (
         () if isinstance(scenario.expectation, str) else hints.recall(_key(scenario), SavedRun)
     ):
-        search = _Search(model, scenario, allowance(_FOLLOWING), saved.all_kinds)
+        search = _ScenarioSearch(model, scenario, allowance(_FOLLOWING), saved.all_kinds)
         if saved.further in _FURTHER and (found := search.again(saved)) is not None:
             hints.remember(_key(scenario), saved)
             return found
@@ -163,17 +167,17 @@ def _as_saved(model: Model, scenario: Scenario, hints: Hints) -> Reachable | Non
 def _searched(
     model: Model, scenario: Scenario, work: float, like: Trace | None, hints: Hints
 ) -> Reachable | Impossible | Unknown:
-    search = _Search(model, scenario, allowance(work))
+    search = _ScenarioSearch(model, scenario, allowance(work))
     verdict = search.run(like)
     is_open = isinstance(verdict, Unknown) and verdict.cause is not Cause.TIME
     if is_open and _can_add_kinds(model, scenario):
-        search = _Search(model, scenario, allowance(KINDS_WORK), all_kinds=True)
+        search = _ScenarioSearch(model, scenario, allowance(KINDS_WORK), all_kinds=True)
         verdict = verdict if isinstance(second := search.run(like), Unknown) else second
     if isinstance(verdict, Unknown) and like is None:
-        search = _Search(model, scenario, allowance(min(work, _NOVELTY)))
+        search = _ScenarioSearch(model, scenario, allowance(min(work, _NOVELTY)))
         verdict = search.novel() or verdict
     if (saved := search.saved) is not None:
-        check = _Search(model, scenario, allowance(_FOLLOWING), saved.all_kinds)
+        check = _ScenarioSearch(model, scenario, allowance(_FOLLOWING), saved.all_kinds)
         if not hints.is_saved or check.again(saved) is not None:
             hints.remember(_key(scenario), saved)
     return verdict
@@ -230,7 +234,7 @@ def shown(model: Model, results: Sequence[ScenarioResult]) -> frozenset[str]:
     return frozenset(found)
 
 
-class _Search:
+class _ScenarioSearch:
     def __init__(
         self,
         model: Model,

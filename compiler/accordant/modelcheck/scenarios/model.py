@@ -18,13 +18,10 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from accordant.finite.domains.collections import computed_sorts
-from accordant.finite.domains.integers import inputs
-from accordant.finite.domains.settings import settled_inputs
-from accordant.finite.evaluate import carrier, evaluate
-from accordant.finite.steps.priority import HandlerPriority, event_fields
-from accordant.finite.structure import Row, Structure, Value
-from accordant.finite.unbounded import Unbounded
+from accordant.finite import Unbounded
+from accordant.finite.domains import Row, Structure, Value, computed_sorts, inputs
+from accordant.finite.reference import carrier, evaluate, settled_inputs
+from accordant.finite.steps import HandlerPriority, event_fields
 from accordant.model.formulas.forms import instantiate
 from accordant.model.slicing import relevant
 from accordant.model.sorts import EnumSort
@@ -57,8 +54,8 @@ from accordant.model.term import (
     negation,
     symbols_of,
 )
-from accordant.modelcheck.instances.initial_states import Keys
-from accordant.modelcheck.instances.scenario_carriers import known_from_the_start, starting
+from accordant.modelcheck.instances import Keys
+from accordant.modelcheck.sizes import known_from_the_start, starting
 from accordant.verdict import Step, Trace
 
 END: Final = "end"

@@ -11,13 +11,12 @@ from contextlib import closing
 from dataclasses import dataclass, replace
 
 from accordant.deadline import Deadline
-from accordant.finite.domains.integers import with_own_integers
-from accordant.finite.structure import Structure
-from accordant.modelcheck.explicit.breadth_first import NativeVisit, Node
-from accordant.modelcheck.instances.cutoff import SpareValues
+from accordant.finite.domains import Structure, with_own_integers
+from accordant.modelcheck.explore import NativeVisit, Node
 from accordant.modelcheck.scenarios.model import END, ScenarioModel
 from accordant.modelcheck.scenarios.usage import used_sets, with_usage
-from accordant.native.engine import Limits, Stop
+from accordant.modelcheck.sizes import SpareValues
+from accordant.native import Limits, Stop
 from accordant.turns import Share, Turns, interleave
 from accordant.verdict import Trace
 
@@ -64,10 +63,10 @@ def seek(
     derived: ScenarioModel, first: Node, deadline: Deadline, spare: SpareValues | None = None
 ) -> Sought:
     """Search for a matching execution from `first` on. Raises `NoCompiler`."""
-    return _Search(derived, first, spare, deadline).run()
+    return _NativeScenarioSearch(derived, first, spare, deadline).run()
 
 
-class _Search:
+class _NativeScenarioSearch:
     def __init__(
         self, derived: ScenarioModel, first: Node, spare: SpareValues | None, deadline: Deadline
     ) -> None:

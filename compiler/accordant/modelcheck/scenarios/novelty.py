@@ -5,11 +5,10 @@ Each view shows the scenario's next line, so the furthest states get as much wor
 
 from collections.abc import Sequence
 
-from accordant.finite.structure import Structure
-from accordant.modelcheck.instances.scope import Scope
-from accordant.modelcheck.novelty.instances import Instance
-from accordant.modelcheck.novelty.search import NoveltySearch, Script
+from accordant.finite.domains import Structure
+from accordant.modelcheck.bugs import Instance, NoveltySearch, Script
 from accordant.modelcheck.scenarios.model import END, NEXT, ScenarioModel
+from accordant.modelcheck.sizes import Scope
 from accordant.verdict import Trace
 
 

@@ -11,13 +11,12 @@ from typing import Any, Final
 import msgspec
 
 from accordant.deadline import Deadline
-from accordant.finite.domains.collections import computed_sorts
-from accordant.finite.evaluate import carrier
-from accordant.finite.steps.successors import machine
-from accordant.finite.structure import Structure, Value
+from accordant.finite.domains import Structure, Value, computed_sorts
+from accordant.finite.reference import carrier
+from accordant.finite.steps import machine
 from accordant.model.system import Action
 from accordant.model.term import INT, Var
-from accordant.modelcheck.replay import chosen
+from accordant.modelcheck.executions import chosen
 from accordant.modelcheck.scenarios.model import ScenarioModel
 from accordant.verdict import Step, Trace
 

@@ -1,7 +1,7 @@
 """The evaluator's search of a scenario's derived model.
 
 Given steps are free, so executions are found by their number of open steps. Values are not limited
-to the instance's ranges. Of the selected ticks (see `finite.domains.ticks`), a given step takes the
+to the instance's ranges. Of the selected ticks (see `finite.steps.ticks`), a given step takes the
 shortest that it needs for free; any other is an open step, and never follows another tick.
 """
 
@@ -9,13 +9,13 @@ from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from itertools import chain, takewhile
 
-from accordant.finite.steps.successors import machine
-from accordant.finite.structure import Structure, Value
+from accordant.finite.domains import Structure, Value
+from accordant.finite.steps import machine
 from accordant.model.system import Action, OpenSteps, Ticked
 from accordant.model.term import Var
-from accordant.modelcheck.explicit.breadth_first import Broken, EvaluatedVisit, Node
-from accordant.modelcheck.instances.cutoff import SpareValues
+from accordant.modelcheck.explore import Broken, EvaluatedVisit, Node
 from accordant.modelcheck.scenarios.model import END, ScenarioModel
+from accordant.modelcheck.sizes import SpareValues
 
 _WAITS = 2
 """The most ticks in one execution before given steps that are enabled without them."""

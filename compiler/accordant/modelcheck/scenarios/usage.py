@@ -9,10 +9,9 @@ from collections.abc import Collection, Iterator, Mapping
 
 from msgspec.structs import replace
 
-from accordant.finite.evaluate import carrier
-from accordant.finite.fast.normal_form import assume
-from accordant.finite.steps.priority import event_fields
-from accordant.finite.structure import Value
+from accordant.finite.domains import Value, assume
+from accordant.finite.reference import carrier
+from accordant.finite.steps import event_fields
 from accordant.model.formulas.forms import instantiate
 from accordant.model.system import Action, Model, Update
 from accordant.model.term import (
@@ -29,8 +28,8 @@ from accordant.model.term import (
     exists,
     negation,
 )
-from accordant.modelcheck.instances.cutoff import Used
-from accordant.native.engine import Engine
+from accordant.modelcheck.sizes import Used
+from accordant.native import Engine
 
 
 def with_usage(

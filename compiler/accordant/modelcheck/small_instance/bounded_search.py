@@ -20,12 +20,12 @@ from typing import Final
 from msgspec.structs import replace
 
 from accordant.deadline import Deadline, OutOfTime, allowance, time_left
-from accordant.finite.domains.integers import has_computed_values
+from accordant.finite.domains import has_computed_values
 from accordant.model.sorts import IntegerSort
 from accordant.model.system import Model
-from accordant.modelcheck.bmc.sat import Literal
-from accordant.modelcheck.instances.scope import Scope
-from accordant.modelcheck.replay import ReplayError, replay, violations
+from accordant.modelcheck.circuits import Literal
+from accordant.modelcheck.executions import ReplayError, replay, violations
+from accordant.modelcheck.sizes import Scope
 from accordant.modelcheck.small_instance.round_times import round_clocks
 from accordant.modelcheck.small_instance.unrolling import (
     Layer,

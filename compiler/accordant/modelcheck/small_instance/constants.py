@@ -7,14 +7,11 @@ from collections.abc import Iterator, Mapping, Sequence
 from random import Random
 
 from accordant.deadline import Deadline
-from accordant.finite.domains.collections import Lists, with_ranges
-from accordant.finite.domains.rigid import constants
-from accordant.finite.structure import Structure, Value
+from accordant.finite.domains import Lists, Structure, Value, constants, with_ranges
 from accordant.model.system import Model
 from accordant.model.term import INT, Sort
-from accordant.modelcheck.bmc.sat import Literal
-from accordant.modelcheck.instances.lengths import longest
-from accordant.modelcheck.instances.scope import Scope
+from accordant.modelcheck.circuits import Literal
+from accordant.modelcheck.sizes import Scope, longest
 from accordant.modelcheck.small_instance.instance import Instance
 from accordant.modelcheck.small_instance.values import Cell
 

@@ -1,7 +1,7 @@
 """The values of a guarded variable that no row or equation binds; more values do no harm.
 
 As in the reference evaluator, they come from its sources (see `finite.domains.integers`) and from
-its bounds (see `finite.fast.bounds`). Where the distance between two bounds is not known, it is
+its bounds (see `finite.domains.bounds`). Where the distance between two bounds is not known, it is
 limited.
 """
 
@@ -11,9 +11,7 @@ from itertools import product
 from math import inf
 from typing import Final, Protocol
 
-from accordant.finite.domains.integers import Sources, sources
-from accordant.finite.fast.bounds import Span, contributes, spans
-from accordant.finite.fast.probes import is_key_probe
+from accordant.finite.domains import Sources, Span, contributes, is_key_probe, sources, spans
 from accordant.model.formulas.forms import numbered, rename
 from accordant.model.term import (
     And,
@@ -28,7 +26,7 @@ from accordant.model.term import (
     negation,
     subterms,
 )
-from accordant.modelcheck.bmc.sat import FALSE_LITERAL, Literal
+from accordant.modelcheck.circuits import FALSE_LITERAL, Literal
 from accordant.modelcheck.small_instance.values import Cell, Guarded, Values
 
 type Bindings = Mapping[Var, Cell]
@@ -76,7 +74,7 @@ def domain(
     renamed = unshadowed(whole, mentioned.union(free))
     assert isinstance(renamed, And)
     known = {v: bindings[v] for v in mentioned.difference(free)}
-    search = _Search(state, renamed.operands[:-1], known)
+    search = _DomainSearch(state, renamed.operands[:-1], known)
     return search.values(variable, renamed.operands, frozenset()) or [
         state.instance.values.blank(variable.sort)
     ]
@@ -91,7 +89,7 @@ def unshadowed(term: Term, taken: frozenset[Var]) -> Term:
     return rename(term, names, {})
 
 
-class _Search:
+class _DomainSearch:
     def __init__(self, state: State, guards: tuple[Term, ...], known: Bindings) -> None:
         self._state = state
         self._guards = guards

@@ -4,7 +4,7 @@ from math import prod
 from typing import Final
 
 from accordant.deadline import Deadline
-from accordant.finite.domains.integers import has_computed_values
+from accordant.finite.domains import has_computed_values
 from accordant.model.system import Model
 from accordant.model.term import (
     FALSE,
@@ -18,9 +18,8 @@ from accordant.model.term import (
     Var,
     children,
 )
-from accordant.modelcheck.bmc.sat import TRUE_LITERAL, Literal
-from accordant.modelcheck.bmc.smt import BooleanCircuit, IntegerCircuit
-from accordant.modelcheck.instances.scope import Scope, carriers
+from accordant.modelcheck.circuits import TRUE_LITERAL, BooleanCircuit, IntegerCircuit, Literal
+from accordant.modelcheck.sizes import Scope, carriers
 from accordant.modelcheck.small_instance.joins import Joins
 from accordant.modelcheck.small_instance.values import Values
 

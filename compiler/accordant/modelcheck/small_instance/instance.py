@@ -7,16 +7,15 @@ converse fails, since tables and lists are short. So that there is no solution p
 from functools import cached_property
 
 from accordant.deadline import Deadline
-from accordant.finite.domains.collections import with_ranges
-from accordant.finite.steps.successors import initial_structure
-from accordant.finite.structure import Structure
+from accordant.finite.domains import Structure, with_ranges
+from accordant.finite.steps import initial_structure
 from accordant.model.formulas.tags import padding_axioms, padding_invariants
 from accordant.model.system import Model
 from accordant.model.term import (
     BOOL,
 )
-from accordant.modelcheck.bmc.sat import TRUE_LITERAL
-from accordant.modelcheck.instances.scope import Scope
+from accordant.modelcheck.circuits import TRUE_LITERAL
+from accordant.modelcheck.sizes import Scope
 from accordant.modelcheck.small_instance.grounding import Grounding
 from accordant.modelcheck.small_instance.states import Change, State, Updated
 from accordant.modelcheck.small_instance.tables import AnyState, Constants

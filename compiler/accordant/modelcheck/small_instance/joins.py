@@ -31,7 +31,7 @@ from accordant.model.term import (
     Var,
     negation,
 )
-from accordant.modelcheck.bmc.sat import FALSE_LITERAL, TRUE_LITERAL, Literal
+from accordant.modelcheck.circuits import FALSE_LITERAL, TRUE_LITERAL, Literal
 from accordant.modelcheck.small_instance.domains import Bindings, State, domain
 from accordant.modelcheck.small_instance.values import Cell, Cells, Guarded, Values
 

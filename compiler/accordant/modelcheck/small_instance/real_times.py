@@ -8,15 +8,14 @@ from contextlib import suppress
 from itertools import pairwise
 
 from accordant.deadline import Deadline, OutOfTime, allowance
-from accordant.finite.domains.rigid import constants
-from accordant.finite.steps.priority import HandlerPriority, refused
-from accordant.finite.structure import Row, Structure
+from accordant.finite.domains import Row, Structure, constants
+from accordant.finite.steps import HandlerPriority, refused
 from accordant.model.sorts import SetSort
 from accordant.model.system import Action, Model
 from accordant.model.term import BOOL, INT, Apply, Symbol, Var, equal, exists
-from accordant.modelcheck.bmc.sat import Literal
-from accordant.modelcheck.instances.scope import Scope
-from accordant.modelcheck.replay import replay, violations
+from accordant.modelcheck.circuits import Literal
+from accordant.modelcheck.executions import replay, violations
+from accordant.modelcheck.sizes import Scope
 from accordant.modelcheck.small_instance.round_times import round_clocks
 from accordant.modelcheck.small_instance.states import State
 from accordant.modelcheck.small_instance.unrolling import Unrolling, moves_of

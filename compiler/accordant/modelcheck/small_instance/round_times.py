@@ -5,8 +5,7 @@ from typing import Final
 
 from accordant.deadline import Deadline
 from accordant.model.clocks import NANOSECONDS
-from accordant.modelcheck.bmc.sat import Literal
-from accordant.modelcheck.bmc.smt import IntegerCircuit, Node
+from accordant.modelcheck.circuits import IntegerCircuit, Literal, Node
 from accordant.modelcheck.small_instance.states import State
 from accordant.modelcheck.small_instance.tables import AnyState, Constants
 from accordant.modelcheck.small_instance.unrolling import Move

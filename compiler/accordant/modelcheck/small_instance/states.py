@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import lru_cache, partial
 from typing import Any, NamedTuple, assert_never
 
-from accordant.finite.fast.bounds import contributes
+from accordant.finite.domains import contributes
 from accordant.model.system import Update
 from accordant.model.term import (
     BOOL,
@@ -44,7 +44,7 @@ from accordant.model.term import (
     free_variables,
     negation,
 )
-from accordant.modelcheck.bmc.sat import FALSE_LITERAL, TRUE_LITERAL, Literal
+from accordant.modelcheck.circuits import FALSE_LITERAL, TRUE_LITERAL, Literal
 from accordant.modelcheck.small_instance.domains import Bindings, unshadowed
 from accordant.modelcheck.small_instance.grounding import Grounding
 from accordant.modelcheck.small_instance.values import Cell, Cells, Guarded

@@ -6,11 +6,11 @@ from itertools import islice
 from typing import Final, NamedTuple
 
 from accordant.deadline import Deadline, OutOfTime
-from accordant.finite.structure import Structure
+from accordant.finite.domains import Structure
 from accordant.model.system import Action, Model
 from accordant.model.term import Symbol, Term
-from accordant.modelcheck.bmc.sat import FALSE_LITERAL, TRUE_LITERAL, Literal
-from accordant.modelcheck.instances.scope import Scope
+from accordant.modelcheck.circuits import FALSE_LITERAL, TRUE_LITERAL, Literal
+from accordant.modelcheck.sizes import Scope
 from accordant.modelcheck.small_instance.instance import Instance
 from accordant.modelcheck.small_instance.round_times import round_clocks
 from accordant.modelcheck.small_instance.states import State, Updated

@@ -9,12 +9,11 @@ from itertools import combinations, product
 from math import inf
 from typing import NamedTuple
 
-from accordant.finite.domains.integers import OTHER, canonical, is_keyed
-from accordant.finite.structure import Row, Structure, Value
+from accordant.finite.domains import OTHER, Row, Structure, Value, canonical, is_keyed
 from accordant.model.sorts import OrderedSort, RoleSort
 from accordant.model.term import BOOL, INT, Sort, Symbol
-from accordant.modelcheck.bmc.sat import FALSE_LITERAL, TRUE_LITERAL, Literal
-from accordant.modelcheck.instances.scope import meets, most_faulty, quorum_pairs, quorum_sets
+from accordant.modelcheck.circuits import FALSE_LITERAL, TRUE_LITERAL, Literal
+from accordant.modelcheck.sizes import meets, most_faulty, quorum_pairs, quorum_sets
 from accordant.modelcheck.small_instance.grounding import Grounding
 from accordant.modelcheck.small_instance.states import State
 from accordant.modelcheck.small_instance.values import Cell, Cells, Drawn, Guarded

@@ -26,11 +26,8 @@ from accordant.model.term import (
     Var,
     conjunction,
 )
-from accordant.modelcheck.bmc.sat import TRUE_LITERAL, Literal
-from accordant.modelcheck.bmc.smt import Node
-from accordant.modelcheck.bmc.transition import absent_fields
-from accordant.modelcheck.instances.lengths import longest
-from accordant.modelcheck.instances.scope import Scope
+from accordant.modelcheck.circuits import TRUE_LITERAL, Literal, Node, absent_fields
+from accordant.modelcheck.sizes import Scope, longest
 from accordant.modelcheck.small_instance.instance import Instance
 from accordant.modelcheck.small_instance.states import Change, State, Updated
 from accordant.modelcheck.small_instance.values import Cell, Drawn

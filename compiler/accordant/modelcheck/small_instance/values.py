@@ -5,14 +5,12 @@ from dataclasses import dataclass, field
 from itertools import product, zip_longest
 from typing import Any, NamedTuple, assert_never
 
-from accordant.finite.domains.collections import collection_sorts, computed_sorts
-from accordant.finite.structure import Value
+from accordant.finite.domains import Value, collection_sorts, computed_sorts
 from accordant.model.layout import leaves
 from accordant.model.sorts import ListSort, MapSort
 from accordant.model.system import Model
 from accordant.model.term import BOOL, INT, Operation, Sort
-from accordant.modelcheck.bmc.sat import FALSE_LITERAL, TRUE_LITERAL, Literal
-from accordant.modelcheck.bmc.smt import IntegerCircuit, Node
+from accordant.modelcheck.circuits import FALSE_LITERAL, TRUE_LITERAL, IntegerCircuit, Literal, Node
 
 type Cell = Any
 """By its sort: a literal, the node of an integer, a `Listed`, or a map as a tuple of `Entry`s. An

@@ -1,4 +1,4 @@
-/* The values of inputs, and the amounts of ticks. values.py and clocks.py in modelcheck/novelty give
+/* The values of inputs, and the amounts of ticks. values.py and clocks.py in modelcheck/bugs give
  * the reasons, and do the same for the walks in Python. */
 #define NANOSECONDS 1000000
 

@@ -1,5 +1,5 @@
 /* How the library begins and ends, and how Python writes and reads values. The functions that are not
- * static, here and in the other files, are those that modelcheck/novelty/library.py lists.
+ * static, here and in the other files, are those that modelcheck/bugs/library.py lists.
  */
 static uint64_t *new_masks(size_t count) { return allocate(count * mask_words, sizeof(uint64_t)); }
 

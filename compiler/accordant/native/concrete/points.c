@@ -19,7 +19,7 @@ enum { ORDERS = 8, MOST_DEPTH = 250, CAPACITY = 2048 };
  * and `fast` the role and node of each clock that it runs fast. */
 typedef struct { V number, instance, sizes, rigid, state, constants, durations, tick, fast; } Start;
 
-/* See `Point` in modelcheck/novelty/stepper.py. `changes` is a hash of the symbols that the step has
+/* See `Point` in modelcheck/bugs/stepper.py. `changes` is a hash of the symbols that the step has
  * changed. `kind` is one of what rare.c tells apart; it is odd if data has changed. After the struct
  * come the bits of the disabled and of the gated moves, the tables, and the step's arguments. */
 typedef struct Point {

@@ -9,25 +9,27 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from itertools import pairwise
 from typing import Final, NamedTuple, assert_never
 
-from accordant.finite.domains.collections import collection_sorts
-from accordant.finite.fast.bounds import Span
-from accordant.finite.fast.candidates import (
+from accordant.finite.domains import Span, collection_sorts, is_counted
+from accordant.finite.fast import (
     Blank,
+    Body,
     Carrier,
     Column,
     Distinct,
+    JoinSearch,
     Keys,
     Loops,
     One,
     Other,
+    Others,
+    Pattern,
+    Plan,
     Prefixes,
+    Rows,
     Several,
     Source,
+    known_sizes,
 )
-from accordant.finite.fast.compiled import known_sizes
-from accordant.finite.fast.counted_quorums import is_counted
-from accordant.finite.fast.joins import Others, Rows
-from accordant.finite.fast.plans import Body, Pattern, Plan, Search
 from accordant.model.layout import leaves
 from accordant.model.sorts import MapSort
 from accordant.model.system import Model
@@ -56,7 +58,7 @@ from accordant.model.term import (
     Truth,
     Var,
 )
-from accordant.native.build import TooLarge
+from accordant.native import TooLarge
 
 LARGEST: Final = 1 << 60
 """The largest integer of a step; a step with a larger one is not taken."""
@@ -325,10 +327,12 @@ class Printer(Plan):
         names = [self._names[variable] for variable in arguments]
         return f"{self._unit.function([f'V {name}' for name in names], lines)}({', '.join(names)})"
 
-    def _require(self, search: Search, tests: Sequence[str]) -> None:
+    def _require(self, search: JoinSearch, tests: Sequence[str]) -> None:
         search.emit(f"if (!({' && '.join(tests)})) {search.fail}")
 
-    def _each_value(self, search: Search, variable: Var, source: Source, flag: Var | None) -> None:
+    def _each_value(
+        self, search: JoinSearch, variable: Var, source: Source, flag: Var | None
+    ) -> None:
         *before, head, binding = self._loop(self.name(variable), source, flag)
         for line in before:
             search.emit(line)
@@ -388,7 +392,7 @@ class Printer(Plan):
             case _:
                 assert_never(source)
 
-    def _each_row(self, search: Search, rows: Rows, pattern: Pattern) -> None:
+    def _each_row(self, search: JoinSearch, rows: Rows, pattern: Pattern) -> None:
         keys = {column: self.expression(rows.columns[column]) for column in rows.keys}
         if rows.symbol.kind != "less":
             self._scan(search, rows.symbol, keys, pattern)
@@ -400,14 +404,14 @@ class Printer(Plan):
         if 1 not in keys:
             search.loop(f"FROM({high}, {low} + 1, {size})")
 
-    def _each_other(self, search: Search, others: Others, pattern: Pattern) -> None:
+    def _each_other(self, search: JoinSearch, others: Others, pattern: Pattern) -> None:
         keys = {column: self.expression(others.columns[column]) for column in others.keys}
         found = self._fresh("w")
         self._scan(search, others.symbol, keys, (*pattern, found))
         self._require(search, [f"{found} != {self.expression(others.value)}"])
 
     def _scan(
-        self, search: Search, symbol: Symbol, keys: Mapping[int, str], pattern: Pattern
+        self, search: JoinSearch, symbol: Symbol, keys: Mapping[int, str], pattern: Pattern
     ) -> None:
         """Rows are sorted, so keys in the first columns select a range. The others are tested."""
         order = [*range(len(pattern))]
@@ -428,14 +432,14 @@ class Printer(Plan):
             if pattern[column] is not None:
                 search.emit(f"{pattern[column]} = {row}[{place}]")
 
-    def _each_member(self, search: Search, whole: Term) -> str:
+    def _each_member(self, search: JoinSearch, whole: Term) -> str:
         row, value = self._fresh("r"), self._fresh("w")
         search.emit(f"{value} = {self.expression(whole)}")
         search.loop(f"EACH({row}, VALUE({value})->width, all_rows(VALUE({value})))")
         return row
 
     def _each_solution(
-        self, search: Search, inputs: Sequence[Var], row: Sequence[str], body: Body
+        self, search: JoinSearch, inputs: Sequence[Var], row: Sequence[str], body: Body
     ) -> None:
         buffer, number = self._fresh("b"), self._fresh("w")
         for line in (f"{buffer}.count = 0", self.once, *body(f"append(&{buffer}, {_row(row)})")):
@@ -447,7 +451,7 @@ class Printer(Plan):
     def _return_row(self, row: Sequence[Var]) -> list[str]:
         return [*(f"returned[{n}] = {self.name(v)}" for n, v in enumerate(row)), "return 1"]
 
-    def _take_row(self, search: Search, call: str, variables: Sequence[Var]) -> None:
+    def _take_row(self, search: JoinSearch, call: str, variables: Sequence[Var]) -> None:
         search.emit(f"{(found := self._fresh('w'))} = {call}")
         for place, variable in enumerate(variables):
             name, value = self.name(variable), f"returned[{place}]"

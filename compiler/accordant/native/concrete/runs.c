@@ -1,5 +1,5 @@
 /* All runs from an initial state that keep within a budget, depth first; see
- * modelcheck/novelty/all_runs.py, which also says why the two reductions are sound.
+ * modelcheck/bugs/all_runs.py, which also says why the two reductions are sound.
  *
  * A point's `events` and `faults` say how much of the budget it has used. Each point on the stack
  * lies after those below it, and so do its tables. So all that lies after the top is given back.

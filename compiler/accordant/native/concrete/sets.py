@@ -10,7 +10,7 @@ from collections.abc import Container, Iterator
 
 from msgspec.structs import replace
 
-from accordant.finite.fast.joins import INFINITE
+from accordant.finite.fast import INFINITE
 from accordant.model.formulas.operations import empty, entry, joined
 from accordant.model.sorts import MapSort, SetSort
 from accordant.model.system import Action

@@ -1,4 +1,4 @@
-/* What the search knows of a spec. `modelcheck/novelty/description.py` writes it, and its classes
+/* What the search knows of a spec. `modelcheck/bugs/description.py` writes it, and its classes
  * `Move` and `Stepper` explain most fields. Sorts, symbols, moves and claims go by their numbers;
  * -1 is none. A place is the number of a move's parameter.
  */

@@ -1,4 +1,4 @@
-/* Single steps, and the claims that they may break: see modelcheck/novelty/stepper.py.
+/* Single steps, and the claims that they may break: see modelcheck/bugs/stepper.py.
  *
  * A message is a value with one row: its channel, the receiver's role and node, and the channel's row.
  */

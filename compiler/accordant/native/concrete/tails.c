@@ -1,5 +1,5 @@
 /* Tails: fair steps from the points of a search at which a goal is owed. If it stays owed, that is a
- * candidate for a stall; see modelcheck/novelty/stalls.py.
+ * candidate for a stall; see modelcheck/bugs/stalls.py.
  */
 enum { TAIL = 100, LASTING = 20, PASSES = 3, ALIKE = 1 << 12 };
 

@@ -7,12 +7,10 @@ from itertools import chain
 from math import prod
 from typing import Any, Final, cast
 
-from accordant.finite.domains.collections import column_sorts, size_of
-from accordant.finite.evaluate import carrier
-from accordant.finite.fast.counted_quorums import succeeds
-from accordant.finite.structure import OTHER, Row, Structure, Value
+from accordant.finite.domains import OTHER, Row, Structure, Value, column_sorts, size_of, succeeds
+from accordant.finite.reference import carrier
 from accordant.model.term import BOOL, INT, Sort, Symbol
-from accordant.native.build import TooLarge
+from accordant.native import TooLarge
 from accordant.native.concrete.printer import LARGEST, Indexed, Outcomes, Rigid, Unit, columns_of
 
 _OTHER: Final = 1 << 61

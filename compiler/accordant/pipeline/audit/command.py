@@ -31,9 +31,9 @@ from accordant.options.kinds import sizes_of
 from accordant.options.settings import AuditSettings, VerifySettings
 from accordant.pipeline.audit.service_rows import ServiceRows
 from accordant.pipeline.audit.start_state import conditions, start_of, surviving
-from accordant.pipeline.calls import Call, Extras
-from accordant.pipeline.files.modules import emitted
-from accordant.pipeline.proof.whole_invariant import whole_invariant
+from accordant.pipeline.audit.whole_invariant import whole_invariant
+from accordant.pipeline.context import Call, Extras
+from accordant.pipeline.files import emitted
 
 
 def audit(

@@ -9,7 +9,7 @@ from accordant_common.text_files import TextError, read_text
 
 from accordant.errors import UsageError
 from accordant.frontend import Compiled
-from accordant.pipeline.files.overwriting import CERTIFICATE, may_write
+from accordant.pipeline.files import CERTIFICATE, may_write
 from accordant.proofcheck.certificate import Certificate, Refused, parse
 from accordant.proofcheck.check import OUT_OF_TIME
 from accordant.proofcheck.whole import Checked

@@ -17,16 +17,15 @@ from accordant.errors import InternalError
 from accordant.frontend import Compiled
 from accordant.interrupts import interruptible
 from accordant.options.settings import VerifySettings
-from accordant.pipeline.calls import processes
 from accordant.pipeline.checks.certificates import missing, write_certificate
 from accordant.pipeline.checks.interpreted import Interpreted, interpret, interpret_upgrade
-from accordant.pipeline.spec_run import SpecRun
+from accordant.pipeline.context import SpecRun, processes
 from accordant.proofcheck.certificate import Certificate, Refused
 from accordant.proofcheck.check import Options
 from accordant.proofcheck.whole import Checked
 from accordant.report.text import independent_checks as wording
 from accordant.verdict import Report
-lazy from accordant.pipeline.upgrades.verdicts import Checked as Upgrade
+lazy from accordant.pipeline.upgrades import Checked as Upgrade
 
 _SHARE = 0.9
 """The proof checker's part of the time left; the interpreter and the validator come after it."""

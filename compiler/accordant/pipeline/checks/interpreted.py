@@ -19,7 +19,7 @@ from accordant.options.settings import MODES
 from accordant.pipeline.checks.interpreted_traces import Reader
 from accordant.verdict import FactProved, Reachable, Report
 lazy from accordant.pipeline.checks.interpreted_upgrades import UpgradeReader
-lazy from accordant.pipeline.upgrades.verdicts import Checked
+lazy from accordant.pipeline.upgrades import Checked
 lazy from accordant.upgrade import Composed
 
 _WORK = 400_000  # for one replay

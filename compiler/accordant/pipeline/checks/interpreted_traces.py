@@ -7,9 +7,8 @@ from itertools import count, product
 from typing import cast
 
 from accordant import verdict
-from accordant.finite.domains.integers import OTHER, lookup
-from accordant.finite.evaluate import carrier
-from accordant.finite.operations import rank
+from accordant.finite.domains import OTHER, lookup, rank
+from accordant.finite.reference import carrier
 from accordant.interpreter.machine import Claim, Machine, SpecStep
 from accordant.interpreter.proposals import constant_type
 from accordant.interpreter.spec import OF_CALLS, Spec

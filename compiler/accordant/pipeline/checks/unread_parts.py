@@ -22,9 +22,8 @@ from accordant.emit import Previous, emit
 from accordant.emit.identity import spec_hash
 from accordant.frontend import Compiled
 from accordant.options.settings import UpgradeSettings
-from accordant.pipeline.files.module_source import ModuleSource, assigned, read_module, spec_of
-from accordant.pipeline.upgrades.plan import plan_of
-from accordant.pipeline.upgrades.records import recorded
+from accordant.pipeline.files import ModuleSource, assigned, read_module, spec_of
+from accordant.pipeline.upgrades import plan_of, recorded
 from accordant.validation.result import Check
 
 NAME: Final = "tables and other code"

@@ -12,10 +12,10 @@ from accordant.emit.identity import spec_hash
 from accordant.emit.interface.upgrades import Previous
 from accordant.frontend import Compiled
 from accordant.interrupts import interruptible
-from accordant.pipeline.calls import Call
+from accordant.pipeline.context import Call
 from accordant.typecheck.tree import checked
 from accordant.validation.result import Check, Status, Validation
-lazy from accordant.prove.solvers.allocator import keep_memory
+lazy from accordant.prove.light import keep_memory
 lazy from accordant.validation.upgrade_code import UpgradeCode
 lazy from accordant.validation.validator import validate
 

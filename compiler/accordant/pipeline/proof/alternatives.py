@@ -5,10 +5,10 @@ from itertools import islice
 
 from msgspec.structs import replace
 
-from accordant.modelcheck.confirm import confirmed
+from accordant.modelcheck.executions import confirmed
 from accordant.report.text.plurals import plural
 from accordant.verdict import Finding, PropertyResult, Reachable, Report
-lazy from accordant.modelcheck.alternatives import other_kinds
+lazy from accordant.modelcheck.bugs import other_kinds
 
 
 def with_others(report: Report, count: int, work: float, progress: Callable[[str], None]) -> Report:

@@ -13,11 +13,11 @@ from msgspec import structs
 
 from accordant.deadline import OutOfTime, allowance, limited, time_left
 from accordant.describe.proofs.failure import failure_of
-from accordant.finite.evaluate import TooManyIntegers
-from accordant.finite.steps.successors import machine
-from accordant.finite.structure import Structure
-from accordant.inference.derived.stating import Writer
-from accordant.inference.sampled_facts import Sampled
+from accordant.finite.domains import Structure
+from accordant.finite.reference import TooManyIntegers
+from accordant.finite.steps import machine
+from accordant.inference import Sampled
+from accordant.inference.derived import Writer
 from accordant.model.bookkeeping import is_bookkeeping
 from accordant.model.system import Action, Model
 from accordant.model.term import (
@@ -31,8 +31,8 @@ from accordant.model.term import (
     subterms,
     symbols_of,
 )
-from accordant.modelcheck.bug_search import Search
-from accordant.prove.counterexample import goal_of
+from accordant.modelcheck.bugs import ViolationSearch
+from accordant.prove.obligations import goal_of
 from accordant.verdict import Refuted, Report
 
 _WORK: Final = 0.5
@@ -73,7 +73,7 @@ def with_excluding_lemma(report: Report, seed: int) -> Report:
 
 def _is_taken(model: Model, action: Action) -> bool:
     """Whether the search for bugs, which goes deeper than the samples, takes an action."""
-    return bool(Search(model).novelty.actions(frozenset({action.name}), _SEARCH))
+    return bool(ViolationSearch(model).novelty.actions(frozenset({action.name}), _SEARCH))
 
 
 def _has_ceiling(formula: Term) -> bool:

@@ -16,18 +16,18 @@ from accordant.frontend import Compiled
 from accordant.heuristics import heuristic
 from accordant.model.claims import selects_all
 from accordant.options.settings import VerifySettings
-from accordant.pipeline.calls import processes
-from accordant.pipeline.proof.delays import with_delays
-from accordant.pipeline.proof.stages.of_spec import advice
-from accordant.pipeline.proof.time_limit import out_of_time
-from accordant.prove.observer import Progress
-from accordant.prove.options import VerifyOptions
+from accordant.pipeline.context import processes
+from accordant.pipeline.proof.liveness import with_delays
+from accordant.pipeline.proof.obligations import out_of_time
+from accordant.pipeline.proof.stages import advice
+from accordant.prove import VerifyOptions
+from accordant.prove.obligations import Progress
 from accordant.stopwatch import proof_seconds, timed
 from accordant.verdict import NOT_CHECKED, Possible, Report, Unknown
 lazy from accordant.pipeline.proof.alternatives import with_others
 lazy from accordant.pipeline.proof.excluding_lemma import with_excluding_lemma
-lazy from accordant.pipeline.proof.failing_step import with_likely_step
-lazy from accordant.prove.profile import profile
+lazy from accordant.pipeline.proof.lemmas import with_likely_step
+lazy from accordant.prove import profile
 
 _QUICK_SEARCH = 3.0
 """The work for each search of a quick run, unless the user gives it."""

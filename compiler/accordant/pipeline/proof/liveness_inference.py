@@ -11,12 +11,12 @@ from accordant.diagnostics import Source, SpecError
 from accordant.document.proofs import InferredProof
 from accordant.frontend import Compiled, compile_source
 from accordant.model.system import Eventuality
-from accordant.pipeline.proof.claims import VerifyOptions
-from accordant.pipeline.proof.stages.of_spec import prove_without_inference
-from accordant.prove.lemmas.declaration import Declaration, text_of
-from accordant.prove.quorums.facts import prove_facts, usable
-lazy from accordant.modelcheck.liveness.eventually import decide
-lazy from accordant.pipeline.proof.usual_proof import UsualProof
+from accordant.pipeline.proof.lemmas import VerifyOptions
+from accordant.pipeline.proof.stages import prove_without_inference
+from accordant.prove.lemmas import Declaration, text_of
+from accordant.prove.quorums import prove_facts, usable
+lazy from accordant.modelcheck.liveness import decide_eventually as decide
+lazy from accordant.pipeline.proof.liveness import UsualProof
 
 _CHECK_WORK = 5.0
 """Seconds of model checking before the search, since a false claim has no proof."""

@@ -24,11 +24,8 @@ from accordant.errors import UsageError
 from accordant.frontend import Compiled, compile_file, compile_spec_of
 from accordant.options.kinds import sizes_of
 from accordant.options.settings import SimulateSettings
-from accordant.pipeline.calls import Call, Extras, processes
-from accordant.pipeline.files.modules import module_of, refuse_services
-from accordant.pipeline.files.overwriting import schedule_path
-from accordant.pipeline.sequential import interface_of
-from accordant.pipeline.spec_run import SpecRun
+from accordant.pipeline.context import Call, Extras, SpecRun, interface_of, processes
+from accordant.pipeline.files import module_of, refuse_services, schedule_path
 from accordant.testing.maelstrom.run import DURATION, Plan, Run
 from accordant.testing.maelstrom.workload import Workload
 from accordant.testing.model_based.cast import TIMEOUT, Player, ending_with, implementation_of

@@ -20,7 +20,7 @@ from accordant_runtime.simulation.shrink import Shrunk
 from accordant.conformance import Monitor, Violation
 from accordant.model.system import Model
 from accordant.testing.campaign import CampaignResult, Plan, Reproduced
-lazy from accordant.modelcheck.explicit.exhaustive import ExploreOptions, explore
+lazy from accordant.modelcheck.explore import ExploreOptions, explore
 lazy from accordant.pipeline.simulation.schedules import schedule_of
 
 _SHORTER: Final = 3.0

@@ -24,7 +24,7 @@ from accordant.describe.runs.simulate import found as violation_of
 from accordant.document import runs
 from accordant.model.system import Model
 from accordant.options.settings import SimulateSettings
-from accordant.pipeline.calls import Call, Extras
+from accordant.pipeline.context import Call, Extras
 from accordant.pipeline.simulation.replay import read_schedule, save_schedule
 from accordant.pipeline.simulation.schedules import schedule_of
 from accordant.report.text.plurals import plural
@@ -43,8 +43,8 @@ from accordant.testing.model_based.cast import TIMEOUT, Cast, Player, with_small
 from accordant.testing.model_based.directed import Directed, directed
 from accordant.testing.model_based.monitor import PlayedMonitor
 from accordant.verdict import Reachable, Trace
-lazy from accordant.modelcheck.explicit.exhaustive import ExploreOptions, explore
-lazy from accordant.modelcheck.scenarios.check import decide
+lazy from accordant.modelcheck.explore import ExploreOptions, explore
+lazy from accordant.modelcheck.scenarios import decide
 
 _SCENARIO_SECONDS: Final = 5.0
 _COUNTEREXAMPLE_SECONDS: Final = 5.0

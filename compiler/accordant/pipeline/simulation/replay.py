@@ -18,8 +18,8 @@ from accordant.document import runs
 from accordant.errors import UsageError
 from accordant.frontend import Compiled
 from accordant.model.system import Model
-from accordant.pipeline.calls import Call, Extras
-from accordant.pipeline.files.overwriting import schedule_path
+from accordant.pipeline.context import Call, Extras
+from accordant.pipeline.files import schedule_path
 from accordant.testing.campaign import asserted, stable_violation
 from accordant.testing.liveness.runs import StableRun
 from accordant.testing.liveness.seeds import Tally

@@ -24,12 +24,10 @@ from msgspec.structs import replace
 
 from accordant.conformance.actions import field_shape, flat_shape
 from accordant.describe.counterexamples.states import map_keys, value_at
-from accordant.finite.domains.naming import set_rows
-from accordant.finite.domains.rigid import constants as rigid_constants
-from accordant.finite.evaluate import carrier
-from accordant.finite.steps.priority import refused
-from accordant.finite.steps.successors import enabled
-from accordant.finite.structure import Row, Structure, Value
+from accordant.finite.domains import Row, Structure, Value
+from accordant.finite.domains import constants as rigid_constants
+from accordant.finite.reference import carrier, set_rows
+from accordant.finite.steps import enabled, refused
 from accordant.model.clocks import Ticked
 from accordant.model.layout import (
     Flat,

@@ -14,10 +14,10 @@ from accordant.document.proofs import Verification
 from accordant.frontend import Compiled
 from accordant.model.claims import assertions_of
 from accordant.options.settings import LemmaSettings, VerifySettings
-from accordant.pipeline.calls import Call
+from accordant.pipeline import report_on
+from accordant.pipeline.context import Call
 from accordant.pipeline.try_lemmas.candidates import Candidate, with_candidates
-from accordant.pipeline.verify import report_on
-from accordant.prove.observer import Observer
+from accordant.prove.obligations import Observer
 
 
 def try_lemmas(

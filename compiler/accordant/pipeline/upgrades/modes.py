@@ -22,19 +22,18 @@ from accordant.frontend import Compiled, compile_source
 from accordant.interrupts import interruptible
 from accordant.model.assumptions import of_model
 from accordant.options.settings import Mode, VerifySettings
-from accordant.pipeline.proof.declarations import with_those_that_compile
-from accordant.pipeline.proof.finishing import (
+from accordant.pipeline.context import SpecRun, checked_sizes
+from accordant.pipeline.proof import (
     infer_seconds,
     options_of,
 )
-from accordant.pipeline.proof.stages.of_upgrade import attempt
-from accordant.pipeline.sizes import checked_sizes
-from accordant.pipeline.spec_run import SpecRun
+from accordant.pipeline.proof.lemmas import with_those_that_compile
+from accordant.pipeline.proof.stages import attempt
 from accordant.pipeline.upgrades.plan import Plan, version_section
 from accordant.pipeline.upgrades.verdicts import Checked, notes_on
-from accordant.prove.lemmas.declaration import Declaration
-from accordant.prove.observer import Observer
-from accordant.prove.options import VerifyOptions
+from accordant.prove import VerifyOptions
+from accordant.prove.lemmas import Declaration
+from accordant.prove.obligations import Observer
 from accordant.stopwatch import timed
 from accordant.upgrade import Incompatible, check_compatible, compose
 from accordant.upgrade.deployment import limits, migrates_services, shared_services

@@ -9,7 +9,7 @@ from accordant.describe.proofs.infer import unfinished_notes
 from accordant.diagnostics import Diagnostic
 from accordant.document.status import EXIT_CODES
 from accordant.options.settings import MODES, Mode
-from accordant.pipeline.proof.stages.of_upgrade import Attempt, row_uses
+from accordant.pipeline.proof.stages import Attempt, row_uses
 from accordant.pipeline.upgrades.plan import Plan
 from accordant.verdict import Reachable, Report, Status
 

@@ -49,9 +49,9 @@ from accordant.model.term import (
     negation,
     symbols_of,
 )
+from accordant.prove.encoding.rules import Signature
 from accordant.prove.goals import Hypothesis
 from accordant.prove.obligations import digest, has_integers, total_digest
-from accordant.prove.solvers.rules import Signature
 
 _ORDERED: Final = Sort("ordered integer")
 _LESS: Final = Symbol("ordered integer.<", (_ORDERED, _ORDERED), BOOL, False, kind="less")

@@ -51,7 +51,7 @@ from accordant.model.term import (
     subterms,
 )
 from accordant.verdict import FactProved
-lazy from accordant.prove.quorums.counting import Counting, Unsupported
+lazy from accordant.prove.quorums import Counting, Unsupported
 
 type _Reading = Literal["same", "opposite", "stronger"]
 """What a comparison is to the test for a quorum."""

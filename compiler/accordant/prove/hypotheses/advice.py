@@ -11,7 +11,7 @@ from dataclasses import replace
 
 from msgspec import structs
 
-from accordant.finite.domains.integers import has_computed_values
+from accordant.finite.domains import has_computed_values
 from accordant.model.history import has_histories
 from accordant.verdict import Obligation
 lazy from accordant.model.system import Model

@@ -17,7 +17,7 @@ from typing import Final
 
 from accordant.model.term import BOOL, Join, Quantified, Sort, Sum, Symbol, Term, subterms
 from accordant.prove.goals import Hypothesis, Task
-from accordant.prove.theory import Theory
+from accordant.prove.obligations import Theory
 
 _LARGE: Final = 64
 """A theory with fewer hypotheses is not split."""

@@ -5,9 +5,9 @@ from itertools import chain, combinations, islice
 from typing import Final, Literal, assert_never
 
 from accordant.model.term import Quantified, Term, subterms, symbols_of
-from accordant.prove.encoding.fragment import adds_no_cycle, alternations, functions
+from accordant.prove.encoding import adds_no_cycle, alternations, functions
 from accordant.prove.goals import Hypothesis, Task
-from accordant.prove.theory import Theory
+from accordant.prove.obligations import Theory
 
 type Hypotheses = tuple[Hypothesis, ...]
 

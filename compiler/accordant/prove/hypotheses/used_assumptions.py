@@ -28,10 +28,8 @@ from accordant.model.term import (
     negation,
     symbols_of,
 )
-from accordant.prove.encoding.columns import Columns
-from accordant.prove.encoding.fixed_keys import with_fixed_keys
-from accordant.prove.encoding.relational import relationalise
-from accordant.prove.encoding.sizes_as_quorums import with_quorum_tests
+from accordant.prove.encoding import relationalise, with_fixed_keys, with_quorum_tests
+from accordant.prove.light import Columns
 from accordant.prove.obligations import Encodings, Generator, Obligations
 
 

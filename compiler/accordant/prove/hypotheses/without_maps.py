@@ -27,7 +27,7 @@ from accordant.model.term import (
     disjunction,
     symbols_of,
 )
-from accordant.prove.encoding.collection_encoding import Collections
+from accordant.prove.encoding import Collections
 from accordant.prove.goals import Hypothesis, Task
 from accordant.prove.obligations import has_integers
 

@@ -7,7 +7,7 @@ was proved from `one_vote`, and a step then breaks `one_vote`, that proof no lon
 
 The loop has three users, which differ in the order and the effort of their attempts: `houdini`
 proves all candidates of an upgrade, `on_demand` the derived lemmas that cores ask for, and
-`inference.selection` the inferred ones. The verdict on an upgrade rests on this file.
+`inference.houdini.selection` the inferred ones. The verdict on an upgrade rests on this file.
 """
 
 from abc import ABC, abstractmethod

@@ -13,17 +13,23 @@ from accordant.cache import key_of
 from accordant.deadline import OutOfTime, time_left
 from accordant.model.system import Assertion, Model
 from accordant.model.term import FALSE
-from accordant.prove.counterexample import Context, CounterexampleFinder
+from accordant.prove import VerifyOptions
 from accordant.prove.goals import Goal
-from accordant.prove.hypotheses.used_assumptions import work_of
+from accordant.prove.hypotheses import work_of
 from accordant.prove.lemmas.fixpoint import Fixpoint
-from accordant.prove.obligations import Obligations, exclusion
-from accordant.prove.observer import Progress
-from accordant.prove.options import VerifyOptions
-from accordant.prove.quorums.facts import prove_facts, usable
-from accordant.prove.request import Failing, Stopping, Strategy
-from accordant.prove.solve import NOT_ASKED, Answer, Failed, solve
-from accordant.prove.theory import Effort
+from accordant.prove.obligations import (
+    Context,
+    CounterexampleFinder,
+    Effort,
+    Failing,
+    Obligations,
+    Progress,
+    Stopping,
+    Strategy,
+    exclusion,
+)
+from accordant.prove.quorums import prove_facts, usable
+from accordant.prove.solving import NOT_ASKED, Answer, Failed, solve
 from accordant.verdict import Obligation, ObligationResult, Proved
 
 _LOOK = 2.0

@@ -17,8 +17,8 @@ from typing import Protocol
 from accordant.deadline import Deadline, OutOfTime, allowance, meter
 from accordant.model.system import Action, Model, Property, Requested
 from accordant.model.term import Term, symbols_of
-from accordant.prove.counterexample import GLANCE, GROUNDING, QUERY_WORK, CounterexampleFinder, Size
 from accordant.prove.lemmas.fixpoint import Fixpoint, reached
+from accordant.prove.obligations import GLANCE, GROUNDING, QUERY_WORK, CounterexampleFinder, Size
 from accordant.searches import Outcome, Query, voters_of
 from accordant.stopwatch import timed
 from accordant.verdict import Counterexample, Key, Obligation

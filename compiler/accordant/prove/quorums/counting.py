@@ -36,7 +36,7 @@ from typing import Any, assert_never
 import z3
 
 from accordant.deadline import GRACE, OutOfTime, time_left
-from accordant.finite.domains.quorums import COMPARE, COMPUTE, evaluate_condition, evaluate_linear
+from accordant.finite.domains import COMPARE, COMPUTE, evaluate_condition, evaluate_linear
 from accordant.model import term as terms
 from accordant.model.formulas.forms import negation_normal, quantified, rename
 from accordant.model.system import (

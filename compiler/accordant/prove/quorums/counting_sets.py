@@ -31,7 +31,7 @@ from accordant.model.term import (
     ite,
     summation,
 )
-from accordant.prove.encoding.size_axioms import as_formula
+from accordant.prove.goals import as_formula
 
 
 def any_set(role: Sort) -> QuorumLayout:

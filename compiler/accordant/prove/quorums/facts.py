@@ -18,7 +18,7 @@ from typing import Literal
 from msgspec.structs import replace
 
 from accordant.cache import Cache, key_of
-from accordant.finite.domains.quorums import evaluate_condition
+from accordant.finite.domains import evaluate_condition
 from accordant.model.formulas.membership import at_shared_sets
 from accordant.model.formulas.substitute import bound_variables
 from accordant.model.system import Axiom, Fact, Model, QuorumLayout

@@ -26,12 +26,11 @@ from collections.abc import Iterator
 from functools import partial
 from typing import Final, Literal, NamedTuple
 
-from accordant.prove.encoding.collection_laws import Strength
-from accordant.prove.encoding.sum_lemmas import Depth
-from accordant.prove.hypotheses.selection import Selection
+from accordant.prove.encoding import Depth, Strength
+from accordant.prove.hypotheses import Selection
+from accordant.prove.obligations import Effort
 from accordant.prove.solvers.direct import Reach
 from accordant.prove.solvers.instantiation import ELEMENTS, HORIZON, WORK
-from accordant.prove.theory import Effort
 
 type Engine = Literal["z3", "forward", "both ways", "model-based", "blocking", "direct"]
 """What instantiates the quantifiers: Z3 itself; E-matching alone, in one of the two forms of

@@ -12,12 +12,12 @@ from collections.abc import Sequence
 
 import z3
 
-from accordant.finite.structure import Row
+from accordant.finite.domains import Row
 from accordant.model.term import BOOL, Term, Var
+from accordant.prove.encoding import Rule, Signature
 from accordant.prove.goals import Hypothesis
 from accordant.prove.solvers.ground_model import Candidate, Name
 from accordant.prove.solvers.instantiation import Instantiation
-from accordant.prove.solvers.rules import Rule, Signature
 
 _MANY = 6
 """The size of a sort above which `TightInstantiation` tries to merge elements."""

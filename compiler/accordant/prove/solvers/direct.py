@@ -51,9 +51,17 @@ from accordant.model.term import (
     subterms,
     symbols_of,
 )
-from accordant.prove.encoding.direct_terms import Clause, Encoder, bound_in, is_element, size
-from accordant.prove.encoding.translate import Translator, assume
-from accordant.prove.encoding.triggers import is_pattern, noticed
+from accordant.prove.encoding import (
+    Clause,
+    Encoder,
+    Translator,
+    assume,
+    bound_in,
+    is_element,
+    is_pattern,
+    noticed,
+    size,
+)
 from accordant.prove.goals import Question
 
 _PATTERNS: Final = 16

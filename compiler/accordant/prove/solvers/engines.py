@@ -33,23 +33,29 @@ from accordant.model.term import (
     negation,
     size_of,
 )
-from accordant.prove.encoding.collection_encoding import Collections
-from accordant.prove.encoding.integer_order import IntegerOrder
-from accordant.prove.encoding.projections import Projections
-from accordant.prove.encoding.sum_lemmas import Depth, sum_lemmas
-from accordant.prove.encoding.sums import abstracted, with_witnesses
-from accordant.prove.encoding.translate import Translator, assume
-from accordant.prove.encoding.triggers import Form, Matching, noticed
+from accordant.prove.encoding import (
+    Collections,
+    Depth,
+    Form,
+    IntegerOrder,
+    Matching,
+    Projections,
+    Signature,
+    Translator,
+    abstracted,
+    assume,
+    noticed,
+    sum_lemmas,
+    with_witnesses,
+)
 from accordant.prove.goals import Hypothesis, Task
-from accordant.prove.hypotheses.selection import Hypotheses
-from accordant.prove.obligations import has_integers, has_sums, opened, total_digest
-from accordant.prove.solvers.allocator import keep_memory
+from accordant.prove.hypotheses import Hypotheses
+from accordant.prove.light import keep_memory
+from accordant.prove.obligations import Theory, has_integers, has_sums, opened, total_digest
 from accordant.prove.solvers.attempts import SMALL, Attempt, Engine
 from accordant.prove.solvers.blocking import BlockingInstantiation
 from accordant.prove.solvers.direct import Direct, Tactic
 from accordant.prove.solvers.instantiation import Instantiation
-from accordant.prove.solvers.rules import Signature
-from accordant.prove.theory import Theory
 
 LONGEST: Final = 1e6
 """The seconds for an attempt that has no time limit."""

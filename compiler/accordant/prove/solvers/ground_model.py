@@ -13,9 +13,9 @@ from typing import Any, NamedTuple
 
 import z3
 
-from accordant.finite.structure import Row, Structure, Value
+from accordant.finite.domains import Row, Structure, Value
 from accordant.model.term import BOOL, Sort, Symbol
-from accordant.prove.solvers.rules import Signature
+from accordant.prove.encoding import Signature
 
 
 class Name(NamedTuple):

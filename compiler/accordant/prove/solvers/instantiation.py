@@ -26,10 +26,8 @@ from typing import Literal, NamedTuple
 import z3
 
 from accordant.deadline import spend
-from accordant.finite.fast.compiled import Program
-from accordant.finite.fast.indexes import Indexes
-from accordant.finite.fast.normal_form import Normalizer
-from accordant.finite.structure import Row
+from accordant.finite.domains import Normalizer, Row
+from accordant.finite.fast import Indexes, Program
 from accordant.model.term import (
     Apply,
     Quantified,
@@ -42,10 +40,10 @@ from accordant.model.term import (
     negation,
     symbols_of,
 )
+from accordant.prove.encoding import Rule, Signature
 from accordant.prove.goals import Hypothesis
 from accordant.prove.obligations import total_digest
 from accordant.prove.solvers.ground_model import Candidate, Name, any_of, model_of
-from accordant.prove.solvers.rules import Rule, Signature
 
 HORIZON = 4
 """The greatest depth of the terms in an instance."""

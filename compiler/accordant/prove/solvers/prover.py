@@ -16,20 +16,16 @@ from typing import Final, Literal, assert_never
 
 from accordant.deadline import Deadline
 from accordant.model.term import BOOL, INT, Join, is_nonlinear, subterms
-from accordant.prove.encoding.light_encoding import digest
-from accordant.prove.encoding.projections import Projections
-from accordant.prove.encoding.sum_lemmas import Depth
+from accordant.prove.encoding import Depth, Projections
 from accordant.prove.goals import Task
-from accordant.prove.hypotheses.parts import Parts
-from accordant.prove.hypotheses.selection import Hypotheses, Selector
-from accordant.prove.hypotheses.without_maps import FirstOrder
-from accordant.prove.obligations import has_integers, opened
+from accordant.prove.hypotheses import FirstOrder, Hypotheses, Parts, Selector
+from accordant.prove.light import digest
+from accordant.prove.obligations import Effort as Effort
+from accordant.prove.obligations import Failures, has_integers, opened
+from accordant.prove.obligations import Finding as Finding
+from accordant.prove.obligations import Theory as Theory
 from accordant.prove.solvers.attempts import HIGHEST, MEDIUM, TABLES, Attempt
 from accordant.prove.solvers.engines import LONGEST, Counts, Engines, Outcome
-from accordant.prove.theory import Effort as Effort
-from accordant.prove.theory import Failures
-from accordant.prove.theory import Finding as Finding
-from accordant.prove.theory import Theory as Theory
 
 _LOW_STEPS: Final = 100_000
 _LOW_WORK: Final = 3_000

@@ -15,17 +15,21 @@ from accordant.deadline import Deadline
 from accordant.model.sorts import ListSort
 from accordant.model.system import Action, Model, Property
 from accordant.model.term import Term, Var
-from accordant.prove.encoding.relational import relationalise
-from accordant.prove.encoding.sum_lemmas import Depth
+from accordant.prove.encoding import Depth, Signature, relationalise
 from accordant.prove.goals import Hypothesis, Question, Task
-from accordant.prove.hypotheses.selection import Selector
-from accordant.prove.obligations import Transition, has_sums, hypothesis, obligations
+from accordant.prove.hypotheses import Selector
+from accordant.prove.obligations import (
+    Effort,
+    Theory,
+    Transition,
+    has_sums,
+    hypothesis,
+    obligations,
+)
 from accordant.prove.solvers.attempts import Attempt
 from accordant.prove.solvers.engines import LONGEST, Engines
 from accordant.prove.solvers.instantiation import WORK, Instantiation, Result
 from accordant.prove.solvers.prover import Prover
-from accordant.prove.solvers.rules import Signature
-from accordant.prove.theory import Effort, Theory
 from accordant.verdict import Obligation
 
 type Core = frozenset[str] | None

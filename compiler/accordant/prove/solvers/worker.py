@@ -6,8 +6,8 @@ from dataclasses import dataclass, replace
 
 from accordant.deadline import Deadline
 from accordant.prove.goals import Task
+from accordant.prove.obligations import Failures
 from accordant.prove.solvers.prover import Effort, Finding, Prover, Theory
-from accordant.prove.theory import Failures
 
 
 @dataclass(frozen=True, slots=True)

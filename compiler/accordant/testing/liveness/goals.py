@@ -9,12 +9,9 @@ from itertools import islice
 from accordant_runtime.integers import show
 
 from accordant.conformance.abstraction import Unnamed
-from accordant.finite.domains.growth import member_rows
-from accordant.finite.fast.compiled import Compiled, Program, known_sizes
-from accordant.finite.fast.indexes import Indexes
-from accordant.finite.steps.effects import Query
-from accordant.finite.steps.successors import Machine
-from accordant.finite.structure import Row, Structure
+from accordant.finite.domains import Row, Structure, member_rows
+from accordant.finite.fast import Compiled, Indexes, Program, known_sizes
+from accordant.finite.steps import Machine, Query
 from accordant.model.sorts import SetSort
 from accordant.model.system import Eventuality
 from accordant.model.term import (

@@ -19,10 +19,8 @@ from accordant_runtime.simulation.clocks import integers_in
 from accordant_runtime.step import Request
 from accordant_runtime.types import Types
 
-from accordant.finite.domains.integers import thresholds
-from accordant.finite.steps.stepping import Change
-from accordant.finite.steps.successors import Machine
-from accordant.finite.structure import Structure
+from accordant.finite.domains import Structure, thresholds
+from accordant.finite.steps import Change, Machine
 from accordant.model.term import INT, Symbol
 
 _MARGIN: Final = 16

@@ -19,7 +19,7 @@ from accordant_runtime.step import Deliver, Entry, Forge, Handled, Request, Time
 
 from accordant.conformance import CheckingError, Monitor
 from accordant.conformance.requests import Possible
-from accordant.finite.structure import Row
+from accordant.finite.domains import Row
 from accordant.model.system import Action, Eventuality, Requested, TimerLayout
 from accordant.model.term import Var
 from accordant.testing.liveness.goals import Goals, is_unnamed

@@ -12,8 +12,8 @@ from operator import itemgetter
 from msgspec.structs import replace
 
 from accordant.conformance.coverage import handlers
-from accordant.finite.steps.successors import Machine
-from accordant.finite.structure import Structure
+from accordant.finite.domains import Structure
+from accordant.finite.steps import Machine
 from accordant.model.system import Action, Effect
 from accordant.model.term import TRUE, Term, Var, conjunction, conjuncts, free_variables
 

@@ -47,7 +47,7 @@ from accordant.conformance.actions import event_shapes, picked
 from accordant.conformance.coverage import event_of
 from accordant.conformance.effects import Occurrence
 from accordant.conformance.monitor import Monitor
-from accordant.finite.steps.stepping import Change
+from accordant.finite.steps import Change
 from accordant.model import system
 from accordant.model.slicing import without_timed_invariants
 from accordant.model.system import Action, Model

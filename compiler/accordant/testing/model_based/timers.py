@@ -14,8 +14,8 @@ from msgspec.structs import replace
 
 from accordant.conformance.actions import picked
 from accordant.conformance.effects import Occurrence
-from accordant.finite.steps.successors import Machine
-from accordant.finite.structure import Structure
+from accordant.finite.domains import Structure
+from accordant.finite.steps import Machine
 from accordant.model.system import Action, TimedOut
 from accordant.model.term import Var, conjunction, conjuncts, symbols_of
 from accordant.testing.model_based.comparison import Behaviour, armed_after, visible

@@ -7,7 +7,7 @@ from typing import Literal
 from msgspec import Struct
 from msgspec.structs import replace
 
-from accordant.inference.derived.timers import timer_facts
+from accordant.inference.derived import timer_facts
 from accordant.inference.liveness.usual.queue import Count, Queue
 from accordant.inference.liveness.usual.tables import Tables, both
 from accordant.inference.liveness.usual.tasks import Wait, waits_of

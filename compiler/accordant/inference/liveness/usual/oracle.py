@@ -42,9 +42,7 @@ from accordant.model.term import (
     negation,
     symbols_of,
 )
-from accordant.prove.encoding.columns import Columns
-from accordant.prove.encoding.light_encoding import Formula, LightEncoding
-from accordant.prove.solvers.light_solver import LightSolver
+from accordant.prove.light import Columns, Formula, LightEncoding, LightSolver
 
 _STEPS: Final = 100_000
 """Z3's steps for one question."""

@@ -3,11 +3,10 @@
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import partial
 
-from accordant.inference.derived.stating import Writer
+from accordant.inference.derived import Writer
 from accordant.inference.liveness.usual.guesses import Guess
 from accordant.inference.liveness.usual.tables import Tables, table_in
-from accordant.inference.printing.formulas import FormulaPrinter, Inexpressible
-from accordant.inference.printing.variables import name_variables
+from accordant.inference.printing import FormulaPrinter, Inexpressible, name_variables
 from accordant.model.added_steps import FoundStep
 from accordant.model.formulas.forms import numbered, rename
 from accordant.model.layout import Leaf, Product, leaves

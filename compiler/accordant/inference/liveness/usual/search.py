@@ -11,8 +11,7 @@ from itertools import chain, count
 from typing import NamedTuple
 
 from accordant.deadline import Deadline
-from accordant.inference.derived.candidate import Kind
-from accordant.inference.derived.derivation import candidates
+from accordant.inference.derived import Kind, candidates
 from accordant.inference.liveness.usual.guesses import Guess, Guesses
 from accordant.inference.liveness.usual.oracle import Core, Failure, Oracle
 from accordant.inference.liveness.usual.queue import Queue
@@ -65,7 +64,7 @@ class Argument(NamedTuple):
     case: OpenCase | None = None
 
 
-class Search:
+class ProofStepSearch:
     """The search for one claim about an item of a queue."""
 
     def __init__(

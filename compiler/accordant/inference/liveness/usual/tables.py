@@ -24,7 +24,7 @@ from accordant.model.term import (
     free_variables,
     subterms,
 )
-from accordant.prove.encoding.columns import Columns
+from accordant.prove.light import Columns
 
 
 class Tables:

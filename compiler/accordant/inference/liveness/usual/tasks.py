@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from accordant.inference.derived.timers import awaits_symbol
+from accordant.inference.derived import awaits_symbol
 from accordant.model.layout import symbols_in
 from accordant.model.system import Model, Task
 from accordant.model.term import (

@@ -2,9 +2,8 @@
 
 from msgspec.structs import replace
 
-from accordant.finite.steps.priority import event_inputs
-from accordant.finite.steps.successors import initial_structure
-from accordant.finite.structure import Structure
+from accordant.finite.domains import Structure
+from accordant.finite.steps import event_inputs, initial_structure
 from accordant.model.clocks import NANOSECONDS, REAL_TIME, ClockLayout, Ticked, TimerLayout
 from accordant.model.formulas.forms import instantiate
 from accordant.model.formulas.pending import same_row
@@ -31,10 +30,8 @@ from accordant.model.term import (
     ite,
     negation,
 )
-from accordant.modelcheck.liveness.fairness import with_timers
-from accordant.modelcheck.liveness.reductions import leaves_out_executions
-from accordant.modelcheck.replay import replay
-from accordant.modelcheck.untimed import formals
+from accordant.modelcheck.executions import formals, replay
+from accordant.modelcheck.liveness.fairness import leaves_out_executions, with_timers
 from accordant.verdict import Step, Trace
 
 _DEADLINE = Var("the deadline", INT)

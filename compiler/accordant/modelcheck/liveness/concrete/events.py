@@ -5,10 +5,9 @@ from dataclasses import dataclass
 from itertools import product
 from typing import NamedTuple
 
-from accordant.finite.domains.collections import collection_sorts, sorts_inside
-from accordant.finite.evaluate import carrier
-from accordant.finite.steps.priority import event_inputs, event_key
-from accordant.finite.structure import Row, Structure, Value
+from accordant.finite.domains import Row, Structure, Value, collection_sorts, sorts_inside
+from accordant.finite.reference import carrier
+from accordant.finite.steps import event_inputs, event_key
 from accordant.model.layout import leaves
 from accordant.model.slicing import relevant
 from accordant.model.sorts import SetSort
@@ -38,9 +37,14 @@ from accordant.model.term import (
     conjuncts,
     symbols_of,
 )
-from accordant.modelcheck.liveness import links
-from accordant.modelcheck.liveness.calls import call_step, delays, is_late
-from accordant.modelcheck.liveness.draws import used_symbols, with_draws
+from accordant.modelcheck.liveness.fairness import (
+    call_step,
+    delays,
+    is_late,
+    links,
+    used_symbols,
+    with_draws,
+)
 
 
 class Unsuited(Exception):

@@ -10,9 +10,8 @@ from collections.abc import Hashable, Iterable, Iterator, Mapping
 from random import Random
 from typing import Final, cast
 
-from accordant.finite.domains.collections import size_of
-from accordant.finite.evaluate import carrier
-from accordant.finite.structure import Row, Value
+from accordant.finite.domains import Row, Value, size_of
+from accordant.finite.reference import carrier
 from accordant.model.system import Action, Choice, Model, Received
 from accordant.model.term import BOOL, INT, Sort, Symbol, Var
 from accordant.modelcheck.liveness.concrete.runs import Happen, Run, Wait

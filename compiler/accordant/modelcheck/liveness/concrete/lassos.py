@@ -16,16 +16,15 @@ from typing import Final, NamedTuple
 from msgspec import structs
 
 from accordant.deadline import Deadline, OutOfTime, allowance
-from accordant.finite.domains.clock_taint import has_ticks
-from accordant.finite.evaluate import carrier
-from accordant.finite.steps.successors import initial_structure
-from accordant.finite.structure import Row, Structure, Value
+from accordant.finite.domains import Row, Structure, Value, has_ticks
+from accordant.finite.reference import carrier
+from accordant.finite.steps import initial_structure
 from accordant.model.clocks import is_clock, rounded
 from accordant.model.sorts import OpaqueSort, RoleSort
 from accordant.model.system import Eventuality, Model, Ticked
 from accordant.model.term import BOOL, Number, Term, children, subterms
-from accordant.modelcheck.instances.initial_states import starts
-from accordant.modelcheck.instances.scope import Scope, Sizes, with_parameters, with_range
+from accordant.modelcheck.executions import replay, shrunk
+from accordant.modelcheck.instances import starts
 from accordant.modelcheck.liveness.concrete.deadlines import with_deadlines, without_ticks
 from accordant.modelcheck.liveness.concrete.events import Event, Events, Unsuited
 from accordant.modelcheck.liveness.concrete.following import (
@@ -37,10 +36,9 @@ from accordant.modelcheck.liveness.concrete.following import (
 from accordant.modelcheck.liveness.concrete.periods import repeats_for_ever
 from accordant.modelcheck.liveness.concrete.runs import Environment, Happen, Lose, Move, Run, Wait
 from accordant.modelcheck.liveness.concrete.tails import Instant, Tail
-from accordant.modelcheck.liveness.instances import with_sets
-from accordant.modelcheck.liveness.lasso import violation
-from accordant.modelcheck.replay import replay
-from accordant.modelcheck.shrinking import shrunk
+from accordant.modelcheck.liveness.graphs import violation
+from accordant.modelcheck.liveness.survey import with_sets
+from accordant.modelcheck.sizes import Scope, Sizes, with_parameters, with_range
 from accordant.verdict import Endless, Reachable
 lazy from accordant.modelcheck.liveness.concrete.recurrence import avoids_for_ever
 

@@ -2,8 +2,8 @@
 
 from collections.abc import Iterator, Mapping, Sequence
 
-from accordant.finite.steps.priority import enabling, event_inputs
-from accordant.finite.structure import Row, Value
+from accordant.finite.domains import Row, Value
+from accordant.finite.steps import enabling, event_inputs
 from accordant.model.system import Action
 from accordant.model.term import (
     Apply,

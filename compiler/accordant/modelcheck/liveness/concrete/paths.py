@@ -16,12 +16,17 @@ from functools import lru_cache
 from typing import Any, Final, assert_never, cast
 
 from accordant.deadline import spend
-from accordant.finite import operations
-from accordant.finite.domains.collections import first_value
-from accordant.finite.domains.integers import OTHER, lookup
-from accordant.finite.evaluate import carrier, operate
-from accordant.finite.fast.bounds import contributes
-from accordant.finite.structure import Row, Structure, Value
+from accordant.finite.domains import (
+    OTHER,
+    Row,
+    Structure,
+    Value,
+    contributes,
+    first_value,
+    lookup,
+    operations,
+)
+from accordant.finite.reference import carrier, operate
 from accordant.model.clocks import rounded
 from accordant.model.formulas.forms import branches, numbered, rename
 from accordant.model.system import Update
@@ -55,8 +60,7 @@ from accordant.model.term import (
     free_variables,
     negation,
 )
-from accordant.modelcheck.bmc.sat import Literal
-from accordant.modelcheck.bmc.smt import IntegerCircuit, Node
+from accordant.modelcheck.circuits import IntegerCircuit, Literal, Node
 from accordant.modelcheck.liveness.concrete.events import Events, Unsuited
 
 _WIDEST: Final = 128

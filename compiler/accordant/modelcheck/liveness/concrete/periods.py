@@ -13,13 +13,13 @@ from collections.abc import Hashable
 from contextlib import suppress
 from typing import Final
 
-from accordant.finite.structure import Row
-from accordant.finite.unbounded import Unbounded, needed_sorts
+from accordant.finite import Unbounded, needed_sorts
+from accordant.finite.domains import Row
 from accordant.model.term import BOOL
+from accordant.modelcheck.executions import replay
 from accordant.modelcheck.liveness.concrete.events import Unsuited
 from accordant.modelcheck.liveness.concrete.runs import Environment, Run, Wait
 from accordant.modelcheck.liveness.concrete.tails import Tail
-from accordant.modelcheck.replay import replay
 
 _INSTANTS: Final = 300
 """The most instants until a state repeats."""

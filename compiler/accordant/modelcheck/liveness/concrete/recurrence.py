@@ -52,14 +52,11 @@ from math import inf
 from typing import Final, NamedTuple, cast
 
 from accordant.deadline import Deadline
-from accordant.finite.domains.integers import canonical
-from accordant.finite.operations import rank
-from accordant.finite.steps.successors import initial_structure
-from accordant.finite.structure import Row, Structure, Value
-from accordant.finite.unbounded import with_further_value
+from accordant.finite import with_further_value
+from accordant.finite.domains import Row, Structure, Value, canonical, rank
+from accordant.finite.steps import initial_structure
 from accordant.model.term import BOOL, INT, Sort, Symbol
-from accordant.modelcheck.bmc.sat import TRUE_LITERAL, Literal
-from accordant.modelcheck.bmc.smt import IntegerCircuit, Node
+from accordant.modelcheck.circuits import TRUE_LITERAL, IntegerCircuit, Literal, Node
 from accordant.modelcheck.liveness.concrete.events import Event, Timer, Unsuited
 from accordant.modelcheck.liveness.concrete.path_steps import follow
 from accordant.modelcheck.liveness.concrete.paths import Path, Quantity, Tables

@@ -14,14 +14,11 @@ from itertools import islice
 from typing import Final, NamedTuple, cast
 
 from accordant.deadline import spend
-from accordant.finite.evaluate import carrier
-from accordant.finite.fast.compiled import Program, known_sizes
-from accordant.finite.fast.indexes import Indexes
-from accordant.finite.operations import rank
-from accordant.finite.steps.effects import Query
-from accordant.finite.steps.successors import machine
-from accordant.finite.structure import Row, Structure, Value
-from accordant.finite.unbounded import needed_sorts, with_further_value
+from accordant.finite import needed_sorts, with_further_value
+from accordant.finite.domains import Row, Structure, Value, rank
+from accordant.finite.fast import Indexes, Program, known_sizes
+from accordant.finite.reference import carrier
+from accordant.finite.steps import Query, machine
 from accordant.model.clocks import NANOSECONDS
 from accordant.model.system import Action, Crashed, Recovered, Ticked
 from accordant.model.term import BOOL, Sort, Symbol, Var, conjunction, negation, symbols_of

@@ -8,7 +8,7 @@ jumps past every stored deadline. Timers are late here, so this only proposes ca
 from collections.abc import Hashable, Iterator, Sequence
 from typing import NamedTuple, cast
 
-from accordant.finite.structure import OTHER, Row
+from accordant.finite.domains import OTHER, Row
 from accordant.model.term import BOOL, INT
 from accordant.modelcheck.liveness.concrete.events import Event
 from accordant.modelcheck.liveness.concrete.runs import Environment, Run, Wait

@@ -9,3 +9,13 @@ execution that repeats up to the renaming of values. `families` says which value
 `renewals` builds the edges, `replay` confirms a cycle with real new values, and `lasso_search` runs
 it.
 """
+
+# mypy: implicit-reexport
+
+lazy from accordant.modelcheck.liveness.new_values import lasso_search
+lazy from accordant.modelcheck.liveness.new_values.confirm_fairness import (
+    omitted_integers,
+    unfairness,
+)
+lazy from accordant.modelcheck.liveness.new_values.renewals import Retirement
+lazy from accordant.modelcheck.liveness.new_values.replay import Cycle, Execution

@@ -5,13 +5,20 @@ from dataclasses import dataclass
 from functools import cache
 from typing import Any
 
-from accordant.finite.domains.collections import column_sorts
-from accordant.finite.domains.integer_classes import IntegerClasses, Place, Slot, leaves
-from accordant.finite.domains.integers import has_integers
-from accordant.finite.domains.rigid import constants
-from accordant.finite.steps.priority import event_inputs
-from accordant.finite.structure import OTHER, Row, Value
-from accordant.finite.unbounded import needed_sorts
+from accordant.finite import needed_sorts
+from accordant.finite.domains import (
+    OTHER,
+    IntegerClasses,
+    Place,
+    Row,
+    Slot,
+    Value,
+    column_sorts,
+    constants,
+    has_integers,
+    leaves,
+)
+from accordant.finite.steps import event_inputs
 from accordant.model import layout
 from accordant.model.sorts import ListSort, MapSort, OpaqueSort, OrderedSort, SetSort
 from accordant.model.system import Action, Forged, Model, Requested
@@ -28,9 +35,8 @@ from accordant.model.term import (
     Var,
     subterms,
 )
-from accordant.modelcheck.instances.scope import drawn_sorts
-from accordant.modelcheck.liveness.calls import call_step, is_late
-from accordant.modelcheck.liveness.fairness import GROUPS, Labelled
+from accordant.modelcheck.liveness.fairness import GROUPS, Labelled, call_step, is_late
+from accordant.modelcheck.sizes import drawn_sorts
 
 
 @dataclass(frozen=True, slots=True)

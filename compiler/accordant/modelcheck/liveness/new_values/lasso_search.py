@@ -26,9 +26,8 @@ from dataclasses import dataclass, field, replace
 from typing import Final, Protocol
 
 from accordant.deadline import Deadline, working_on
-from accordant.finite.domains.collections import sorts_inside
-from accordant.finite.structure import Row, Structure, Value
-from accordant.finite.unbounded import needed_sorts
+from accordant.finite import needed_sorts
+from accordant.finite.domains import Row, Structure, Value, sorts_inside
 from accordant.model.sorts import OpaqueSort
 from accordant.model.system import Crashed, Eventuality, Model, Requested
 from accordant.model.term import (
@@ -45,12 +44,16 @@ from accordant.model.term import (
     children,
     free_variables,
 )
-from accordant.modelcheck.instances.scope import REQUESTS, Scope, size_option
-from accordant.modelcheck.liveness import left_out
-from accordant.modelcheck.liveness.budget import counted_requests
-from accordant.modelcheck.liveness.fair_cycles import fair_part
-from accordant.modelcheck.liveness.fairness import Labelled
-from accordant.modelcheck.liveness.labelled import Instance
+from accordant.modelcheck.liveness.fairness import (
+    Bound,
+    Labelled,
+    Omission,
+    Reduction,
+    counted_requests,
+    leaves_out_executions,
+    left_out,
+)
+from accordant.modelcheck.liveness.graphs import NODE, Instance, fair_part
 from accordant.modelcheck.liveness.new_values.families import (
     Family,
     Renaming,
@@ -68,15 +71,8 @@ from accordant.modelcheck.liveness.new_values.renewals import (
     spare_values,
 )
 from accordant.modelcheck.liveness.new_values.replay import Cycle, Execution, Failure, Replay
-from accordant.modelcheck.liveness.reductions import (
-    Bound,
-    Omission,
-    Reduction,
-    leaves_out_executions,
-)
-from accordant.modelcheck.liveness.state_graph import NODE
-from accordant.native.build import TooLarge
-from accordant.native.renewal import Renewal, Renewals
+from accordant.modelcheck.sizes import REQUESTS, Scope, size_option
+from accordant.native import Renewal, Renewals, TooLarge
 from accordant.verdict import Cause, Explored, Reachable, Skipped, Unknown
 
 _SHARE: Final = 5

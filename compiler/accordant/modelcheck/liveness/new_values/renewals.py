@@ -21,20 +21,21 @@ from dataclasses import dataclass, replace
 from functools import cached_property
 from typing import Final
 
-from accordant.finite.domains.collections import values_inside
-from accordant.finite.domains.integers import counter_literals, integer_range
-from accordant.finite.domains.rigid import constants
-from accordant.finite.evaluate import carrier
-from accordant.finite.structure import OTHER, Value
+from accordant.finite.domains import (
+    OTHER,
+    Value,
+    constants,
+    counter_literals,
+    integer_range,
+    values_inside,
+)
+from accordant.finite.reference import carrier
 from accordant.model.system import Eventuality, Model
 from accordant.model.term import BOOL, INT, Symbol
-from accordant.modelcheck.instances.scope import Scope
-from accordant.modelcheck.liveness.labelled import Instance
-from accordant.modelcheck.liveness.livelock import period
+from accordant.modelcheck.liveness.graphs import Instance, period
 from accordant.modelcheck.liveness.new_values.families import Family, Renaming, is_inside, is_keyed
-from accordant.native.build import TooLarge
-from accordant.native.layout import WORD, Cells
-from accordant.native.renewal import BLOCKED, Move, Renewal
+from accordant.modelcheck.sizes import Scope
+from accordant.native import BLOCKED, WORD, Cells, Move, Renewal, TooLarge
 
 _SPARE: Final = 2
 """How many spare values of an opaque type an instance gets: one in use, and the next."""

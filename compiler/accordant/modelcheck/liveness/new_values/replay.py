@@ -20,10 +20,17 @@ from functools import cache
 from typing import Final, cast
 
 from accordant.deadline import Deadline
-from accordant.finite.domains.collections import renewed
-from accordant.finite.domains.integer_classes import Slot, alternatives, leaves, result_of
-from accordant.finite.steps.successors import machine
-from accordant.finite.structure import Row, Structure, Value
+from accordant.finite.domains import (
+    Row,
+    Slot,
+    Structure,
+    Value,
+    alternatives,
+    leaves,
+    renewed,
+    result_of,
+)
+from accordant.finite.steps import machine
 from accordant.model.sorts import SetSort
 from accordant.model.system import Action, Model
 from accordant.model.term import (
@@ -44,9 +51,8 @@ from accordant.model.term import (
     free_variables,
     subterms,
 )
-from accordant.modelcheck.liveness.fair_cycles import Edge
-from accordant.modelcheck.liveness.labelled import Instance
-from accordant.modelcheck.liveness.livelock import grown
+from accordant.modelcheck.executions import chosen, take
+from accordant.modelcheck.liveness.graphs import EXPANSION, Edge, Instance, grown
 from accordant.modelcheck.liveness.new_values.families import (
     Family,
     Renaming,
@@ -55,8 +61,6 @@ from accordant.modelcheck.liveness.new_values.families import (
     is_keyed,
 )
 from accordant.modelcheck.liveness.new_values.renewals import Retirement
-from accordant.modelcheck.liveness.state_graph import EXPANSION
-from accordant.modelcheck.replay import chosen, take
 from accordant.verdict import Step
 
 _DEPTH: Final = 4

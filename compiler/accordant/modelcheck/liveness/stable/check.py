@@ -17,31 +17,34 @@ from functools import cache
 from msgspec.structs import replace
 
 from accordant.deadline import Deadline
-from accordant.finite.domains.links import new_positions
-from accordant.finite.domains.rigid import constants
-from accordant.finite.structure import Row, Structure
+from accordant.finite.domains import Row, Structure, constants, new_positions
 from accordant.model.clocks import TimerLayout
 from accordant.model.system import Eventuality, Model, Received
 from accordant.model.term import Sort, Symbol
-from accordant.modelcheck.instances.scope import OLDER, Scope, size_option
-from accordant.modelcheck.liveness.bounds import lacking_at_first
-from accordant.modelcheck.liveness.budget import Budget
-from accordant.modelcheck.liveness.fairness import FULL, Labelled, labelled
-from accordant.modelcheck.liveness.instances import Survey, Verdict
-from accordant.modelcheck.liveness.labelled import Instance, Path
-from accordant.modelcheck.liveness.lasso import refutation
-from accordant.modelcheck.liveness.left_out import CROWDED_LINK, lack_cause
-from accordant.modelcheck.liveness.livelock import (
+from accordant.modelcheck.executions import ReplayError, take
+from accordant.modelcheck.liveness.fairness import (
+    CROWDED_LINK,
+    FULL,
+    Budget,
+    Labelled,
+    Reduction,
+    Refusal,
+    labelled,
+    lack_cause,
+    leaves_out_executions,
+)
+from accordant.modelcheck.liveness.graphs import (
+    Instance,
+    Path,
     can_shift_all,
     grown,
+    lacking_at_first,
     period,
     raised_sorts,
+    refutation,
     shiftable,
 )
-from accordant.modelcheck.liveness.new_values.renewals import Retirement
-from accordant.modelcheck.liveness.new_values.replay import Cycle, Execution
-from accordant.modelcheck.liveness.reductions import Reduction, leaves_out_executions
-from accordant.modelcheck.liveness.refusals import Refusal
+from accordant.modelcheck.liveness.new_values import Cycle, Execution, Retirement
 from accordant.modelcheck.liveness.stable import zones
 from accordant.modelcheck.liveness.stable.gaps import Gaps, reach
 from accordant.modelcheck.liveness.stable.phases import (
@@ -59,11 +62,11 @@ from accordant.modelcheck.liveness.stable.phases import (
     rising,
     timer_event,
 )
-from accordant.modelcheck.liveness.stable.stall_search import Move, Search, Stall
+from accordant.modelcheck.liveness.stable.stall_search import Move, Stall, StallSearch
 from accordant.modelcheck.liveness.stable.zones import Delay
-from accordant.modelcheck.replay import ReplayError, take
-from accordant.native.build import TooLarge
-from accordant.native.renewal import Renewal
+from accordant.modelcheck.liveness.survey import Survey, Verdict
+from accordant.modelcheck.sizes import OLDER, Scope, size_option
+from accordant.native import Renewal, TooLarge
 from accordant.verdict import (
     Cause,
     Endless,
@@ -123,7 +126,7 @@ class StableNetwork(Survey):
         self._arguments = arguments.intersection(self._raised)
         self._older = sizes.get(OLDER, 1)
         self._phases = Phases(model, claim, self._raised, Budget(claim, Scope(())), self._older)
-        super().__init__(model, self._phases.labelled(), deadline, states, sizes, claim)
+        super().__init__(model, self._phases.labelled(), deadline, states, sizes, claim=claim)
         timers = punctual(model, claim)
         self._timers = {timer_event(model, claim, one.role, one.name): one for one in timers}
         self._further = _FURTHER[0]
@@ -220,7 +223,9 @@ class StableNetwork(Survey):
         limit = self.states if needed else self.states // share // len(rows) + 1
         for row in rows:
             number = instance.row_number(row)
-            search = Search(instance, entries, number, gaps, self._timers, limit, self.deadline)
+            search = StallSearch(
+                instance, entries, number, gaps, self._timers, limit, self.deadline
+            )
             if stall := self._stall(search):
                 return self._refuted(instance, scope, row, stall, _faster(search, stall))
             if drifted and search.livelock(drifted):
@@ -250,7 +255,7 @@ class StableNetwork(Survey):
             lacks |= instance.lacking(stuck)
         return lacks
 
-    def _stall(self, search: Search) -> Stall | None:
+    def _stall(self, search: StallSearch) -> Stall | None:
         stall = search.standstill() or (search.exchange() if echoing(self.model) else None)
         return stall or search.livelock()
 
@@ -342,7 +347,7 @@ class StableNetwork(Survey):
         """See `new_values.Network`. Renewals take the place of narrowed gaps."""
         entry = instance.rows_of(ENTRY.symbol("can"))
         entries = [state for state, mark in enumerate(instance.space.marks) if mark.can & entry]
-        search = Search(
+        search = StallSearch(
             instance,
             entries,
             instance.row_number(row),
@@ -457,7 +462,7 @@ def _shortened(instance: Instance, steps: list[Step]) -> list[Step]:
     return steps
 
 
-def _faster(search: Search, stall: Stall) -> Faster | None:
+def _faster(search: StallSearch, stall: Stall) -> Faster | None:
     """Return a timer with which there would be no stall, were it much faster than the others."""
     for timer in stall.timers:
         others = [other for other in stall.timers if other != timer]

@@ -15,11 +15,10 @@ from functools import cache
 from itertools import product
 from typing import NamedTuple
 
-from accordant.finite.domains.rigid import constants
+from accordant.finite.domains import constants
 from accordant.model.system import Eventuality, Model
 from accordant.model.term import Sort, Term, symbols_of
-from accordant.modelcheck.liveness.labelled import Instance
-from accordant.modelcheck.liveness.livelock import Shift, lowering, neighbour_count, period
+from accordant.modelcheck.liveness.graphs import Instance, Shift, lowering, neighbour_count, period
 from accordant.modelcheck.liveness.stable.phases import early
 
 

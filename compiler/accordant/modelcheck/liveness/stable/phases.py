@@ -28,11 +28,9 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from accordant.finite.domains.collections import computed_sorts
-from accordant.finite.domains.links import observed, unblocked
-from accordant.finite.fast.normal_form import assume
-from accordant.finite.steps.priority import event_inputs, same_event
-from accordant.finite.unbounded import needed_sorts
+from accordant.finite import needed_sorts
+from accordant.finite.domains import assume, computed_sorts, observed, unblocked
+from accordant.finite.steps import event_inputs, same_event
 from accordant.model.formulas.forms import instantiate, numbered, rename, transform
 from accordant.model.formulas.pending import same_row
 from accordant.model.formulas.substitute import exists_conjunction
@@ -75,26 +73,30 @@ from accordant.model.term import (
     negation,
     symbols_of,
 )
-from accordant.modelcheck.dead_variables import without_dead_values
-from accordant.modelcheck.instances.scope import CRASHES, OLDER
-from accordant.modelcheck.liveness import links
-from accordant.modelcheck.liveness.answers import refused_requests
-from accordant.modelcheck.liveness.budget import Budget
-from accordant.modelcheck.liveness.calls import CallStep, call_step, delays, is_late
+from accordant.modelcheck.executions import formals
+from accordant.modelcheck.explore import without_dead_values
 from accordant.modelcheck.liveness.fairness import (
+    Bound,
+    Budget,
+    CallStep,
     Event,
     Labelled,
     Taking,
     call_event,
+    call_step,
+    delays,
+    greater_pick,
     in_range,
+    is_late,
+    leaves_out_executions,
+    links,
+    refused_requests,
     waits,
     with_labels,
     with_recycling,
     with_timers,
 )
-from accordant.modelcheck.liveness.picks import greater_pick
-from accordant.modelcheck.liveness.reductions import Bound, leaves_out_executions
-from accordant.modelcheck.untimed import formals
+from accordant.modelcheck.sizes import CRASHES, OLDER
 
 SUFFIX: Final = " when stable"
 """Ends the names of the actions of the second phase."""

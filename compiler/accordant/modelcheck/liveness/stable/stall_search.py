@@ -22,16 +22,23 @@ from typing import Final, NamedTuple
 
 from accordant.deadline import Deadline
 from accordant.model.clocks import TimerLayout
-from accordant.modelcheck.liveness.fair_cycles import Edge, Graph, Kind, fair_part, fair_parts, loop
 from accordant.modelcheck.liveness.fairness import CHOICES, FULL, Event
-from accordant.modelcheck.liveness.labelled import Instance
-from accordant.modelcheck.liveness.livelock import events_where
+from accordant.modelcheck.liveness.graphs import (
+    NODE,
+    Edge,
+    Graph,
+    Instance,
+    Kind,
+    events_where,
+    fair_part,
+    fair_parts,
+    loop,
+)
 from accordant.modelcheck.liveness.stable import zones
 from accordant.modelcheck.liveness.stable.gaps import Gaps, Narrowing
 from accordant.modelcheck.liveness.stable.phases import CROWDED, ENTRY, QUIET
 from accordant.modelcheck.liveness.stable.zones import Delay, Zone
-from accordant.modelcheck.liveness.state_graph import NODE
-from accordant.native.build import TooLarge
+from accordant.native import TooLarge
 
 _BOUND: Final = -1
 """The target of a move that enters a window, or of a round that the instance cuts short."""
@@ -95,7 +102,7 @@ def _places(graph: Graph, cycle: Sequence[Edge]) -> Iterator[tuple[int, int]]:
     return ((source, list(graph.steps(source)).index((to, by))) for source, to, by in cycle)
 
 
-class Search:
+class StallSearch:
     """The nodes for one row, as far as the instance is expanded.
 
     `comes`: whether the goal is reached from them. `timers`: those that keep their delays.

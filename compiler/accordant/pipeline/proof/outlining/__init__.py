@@ -4,3 +4,7 @@
 them, and `selection` keeps those with which the spec is still proved. None of this is trusted: the
 result is the text of a spec, which is verified like any other.
 """
+
+# mypy: implicit-reexport
+
+lazy from accordant.pipeline.proof.outlining.selection import outlined, with_outlines

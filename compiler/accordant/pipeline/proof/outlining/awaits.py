@@ -6,7 +6,7 @@ from dataclasses import dataclass
 
 from accordant.diagnostics import Diagnostics, Span
 from accordant.frontend import Compiled
-from accordant.inference.printing.declare import folded
+from accordant.inference.printing import folded
 from accordant.syntax import parse, tree
 from accordant.typecheck.names.mentions import mentions, nodes
 from accordant.typecheck.tasks.names import task_names

@@ -6,8 +6,8 @@ from dataclasses import dataclass, replace
 from itertools import groupby, product
 
 from accordant.diagnostics import Diagnostics, Source
-from accordant.inference.printing.declare import folded
-from accordant.prove.lemmas.declaration import Declaration
+from accordant.inference.printing import folded
+from accordant.prove.lemmas import Declaration
 from accordant.syntax import parse, tree
 from accordant.typecheck.names.mentions import nodes
 

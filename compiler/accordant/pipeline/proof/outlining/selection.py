@@ -9,10 +9,10 @@ from accordant.deadline import Deadline
 from accordant.diagnostics import Severity, Source, SpecError
 from accordant.document.proofs import InferredOutline, OutlinedProof
 from accordant.frontend import Compiled, compile_source
-from accordant.inference.printing.declare import folded
+from accordant.inference.printing import folded
 from accordant.model.claims import assertions_of
 from accordant.model.system import Model
-from accordant.pipeline.proof.claims import VerifyOptions
+from accordant.pipeline.proof.lemmas import VerifyOptions
 from accordant.pipeline.proof.outlining.awaits import (
     Outline,
     awaits_of,
@@ -21,12 +21,9 @@ from accordant.pipeline.proof.outlining.awaits import (
 )
 from accordant.pipeline.proof.outlining.clauses import Clause, clauses_of, declared
 from accordant.pipeline.proof.outlining.restating import Topic, outlines_for, topic_of
-from accordant.pipeline.proof.stages.of_spec import prove_without_inference
-from accordant.pipeline.proof.stages.selection import select
-from accordant.prove.lemmas.declaration import Declaration, claims, text_of
-from accordant.prove.lemmas.on_demand import on_demand
-from accordant.prove.lemmas.spec_names import spec_words
-from accordant.prove.quorums.facts import prove_facts, usable
+from accordant.pipeline.proof.stages import prove_without_inference, select
+from accordant.prove.lemmas import Declaration, claims, on_demand, spec_words, text_of
+from accordant.prove.quorums import prove_facts, usable
 from accordant.typecheck.tasks.names import numbered
 
 _ROUNDS: Final = 6

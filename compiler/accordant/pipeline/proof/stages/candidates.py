@@ -10,19 +10,22 @@ from msgspec import structs
 
 from accordant.deadline import Deadline, OutOfTime, enter_phase
 from accordant.frontend import Compiled, abstracted
-from accordant.inference.derived.candidate import Candidate, Kind
-from accordant.inference.derived.derivation import first_candidates, further, supporting
-from accordant.inference.derived.flow import Flow
-from accordant.inference.derived.lasting import lasting_outlines
-from accordant.inference.derived.late_calls import outlines_of_call
-from accordant.inference.derived.stating import Statements
+from accordant.inference import lasting_outlines
+from accordant.inference.derived import (
+    Candidate,
+    Flow,
+    Kind,
+    Statements,
+    first_candidates,
+    further,
+    outlines_of_call,
+    supporting,
+)
 from accordant.model.system import Model, Property
 from accordant.model.term import Term
-from accordant.pipeline.proof.declarations import with_those_that_compile
-from accordant.pipeline.proof.loop_lemmas import of_loops
-from accordant.prove.lemmas.declaration import Declaration
-from accordant.prove.lemmas.spec_names import spec_words
-from accordant.prove.options import VerifyOptions
+from accordant.pipeline.proof.lemmas import of_loops, with_those_that_compile
+from accordant.prove import VerifyOptions
+from accordant.prove.lemmas import Declaration, spec_words
 from accordant.stopwatch import timed
 from accordant.verdict import Obligation
 

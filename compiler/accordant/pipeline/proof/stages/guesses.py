@@ -9,21 +9,23 @@ from accordant.diagnostics import SpecError
 from accordant.model.claims import selects_all
 from accordant.model.system import Model
 from accordant.options.stages import Stage
-from accordant.pipeline.proof.claims import try_claims
-from accordant.pipeline.proof.declarations import (
+from accordant.pipeline.proof.lemmas import (
     extended,
+    is_proved,
     keep,
     stored,
+    try_claims,
+    try_with_derived,
+    with_inferred,
     with_those_that_compile,
 )
-from accordant.pipeline.proof.extended_proof import is_proved, try_with_derived, with_inferred
-from accordant.pipeline.proof.induction import Obstacle, Until
+from accordant.pipeline.proof.obligations import Obstacle, Until
 from accordant.pipeline.proof.stages.last_run import record
 from accordant.pipeline.proof.stages.state import Guess, SpecState
-from accordant.prove.lemmas.declaration import Declaration
-from accordant.prove.quorums.facts import prove_facts
+from accordant.prove.lemmas import Declaration
+from accordant.prove.quorums import prove_facts
 from accordant.verdict import FactProved, Report
-lazy from accordant.inference.derived.stating import rewritten
+lazy from accordant.inference.derived import rewritten
 
 
 def saved_proof(state: SpecState) -> None:

@@ -11,26 +11,25 @@ from accordant.deadline import Deadline, time_left
 from accordant.diagnostics import SpecError
 from accordant.frontend import Compiled
 from accordant.heuristics import heuristic
-from accordant.modelcheck.bug_search import steps_for
-from accordant.pipeline.proof.claims import decide_claims
-from accordant.pipeline.proof.declarations import extended, keep
-from accordant.pipeline.proof.extended_proof import (
+from accordant.modelcheck.bugs import steps_for
+from accordant.pipeline.proof.lemmas import (
+    decide_claims,
     decide_with_inferred,
+    extended,
     is_proved,
+    keep,
     missing_facts_of,
     named,
 )
+from accordant.pipeline.proof.obligations import LEAST_SECONDS
 from accordant.pipeline.proof.stages.last_run import earlier_formulas, record
-from accordant.pipeline.proof.stages.scheduler import LEAST_SECONDS
 from accordant.pipeline.proof.stages.state import SpecState
-from accordant.prove.lemmas.declaration import Declaration
-from accordant.prove.observer import Progress
-from accordant.prove.options import VerifyOptions
+from accordant.prove import VerifyOptions
+from accordant.prove.lemmas import Declaration
+from accordant.prove.obligations import Progress
 from accordant.verdict import TIME_RAN_OUT, Inferred, Report
-lazy from accordant.inference.find import Found, Options
-lazy from accordant.inference.patience import patience_for
-lazy from accordant.inference.portfolio import find_in_parallel
-lazy from accordant.pipeline.proof.unfinished import beside_derived, with_derived, with_some_proved
+lazy from accordant.inference import Found, Options, find_in_parallel, patience_for
+lazy from accordant.pipeline.proof.lemmas import beside_derived, with_derived, with_some_proved
 
 
 def quorum_facts(state: SpecState) -> None:

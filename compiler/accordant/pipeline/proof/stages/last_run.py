@@ -18,8 +18,8 @@ from accordant.model.claims import names_of
 from accordant.model.stable_names import by_position
 from accordant.model.system import Model
 from accordant.model.term import Term
-from accordant.pipeline.proof.declarations import with_those_that_compile
-from accordant.prove.lemmas.declaration import Declaration
+from accordant.pipeline.proof.lemmas import with_those_that_compile
+from accordant.prove.lemmas import Declaration
 from accordant.verdict import Key, Proved, Report
 
 _NAME = re.compile(r"\w+")

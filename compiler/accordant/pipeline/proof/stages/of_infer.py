@@ -11,20 +11,16 @@ from accordant.cache import RunCache
 from accordant.deadline import Deadline
 from accordant.diagnostics import Source
 from accordant.frontend import Compiled, compile_source
-from accordant.inference.find import Found, Options
-from accordant.inference.patience import patience_for
-from accordant.inference.portfolio import find_in_parallel
+from accordant.inference import Found, Options, find_in_parallel, patience_for
 from accordant.options.stages import Stage
-from accordant.pipeline.proof.claims import decide_claims
-from accordant.pipeline.proof.declarations import extended, remembered
-from accordant.pipeline.proof.extended_proof import decide_with_derived
+from accordant.pipeline.proof.lemmas import decide_claims, decide_with_derived, extended, remembered
+from accordant.pipeline.proof.obligations import Engine, ProofState, run
 from accordant.pipeline.proof.stages.inference import compiling
 from accordant.pipeline.proof.stages.of_spec import prove_without_inference
-from accordant.pipeline.proof.stages.scheduler import Engine, ProofState, run
 from accordant.pipeline.proof.stages.selection import select
-from accordant.prove.lemmas.declaration import text_of
-from accordant.prove.observer import Observer, Progress
-from accordant.prove.options import VerifyOptions
+from accordant.prove import VerifyOptions
+from accordant.prove.lemmas import text_of
+from accordant.prove.obligations import Observer, Progress
 from accordant.verdict import FactProved, Report
 
 

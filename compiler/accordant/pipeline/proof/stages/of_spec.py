@@ -15,9 +15,9 @@ from accordant.frontend import Compiled
 from accordant.model.claims import selects_all
 from accordant.model.system import Model
 from accordant.options.stages import Stage
-from accordant.pipeline.proof.linearizable import with_objects
-from accordant.pipeline.proof.saved_lemmas import saved_lemmas
-from accordant.pipeline.proof.spec_findings import findings_of
+from accordant.pipeline.proof.lemmas import findings_of, saved_lemmas
+from accordant.pipeline.proof.liveness import with_objects
+from accordant.pipeline.proof.obligations import LEAST_SECONDS, Engine, run
 from accordant.pipeline.proof.stages import (
     guesses,
     inference,
@@ -26,12 +26,11 @@ from accordant.pipeline.proof.stages import (
     written,
 )
 from accordant.pipeline.proof.stages.refuted import refuted_report
-from accordant.pipeline.proof.stages.scheduler import LEAST_SECONDS, Engine, run
 from accordant.pipeline.proof.stages.state import SpecState, Verdicts, with_answers
-from accordant.prove.observer import NOBODY, Observer
-from accordant.prove.options import VerifyOptions
+from accordant.prove import VerifyOptions
+from accordant.prove.obligations import NOBODY, Observer
 from accordant.verdict import TIME_RAN_OUT, Obligation, Report
-lazy from accordant.inference.advisor import needs
+lazy from accordant.inference import needs
 
 ENGINES: Final[Sequence[Engine[SpecState]]] = (
     Engine(Stage.SAVED, guesses.saved_proof),

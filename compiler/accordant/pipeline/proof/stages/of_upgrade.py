@@ -25,27 +25,25 @@ from accordant.lower.payloads import abstract as abstract_payloads
 from accordant.model.stable_names import by_position
 from accordant.model.system import Linearizability, Model, Requested
 from accordant.model.term import Symbol
-from accordant.modelcheck.background import BugSearch, Question
-from accordant.modelcheck.bug_search import (
-    Search,
+from accordant.modelcheck.bugs import (
+    BugSearch,
+    NoveltySearch,
+    Question,
+    ViolationSearch,
     claim_names,
     steps_for,
     work_of_steps,
 )
-from accordant.modelcheck.confirm import confirmed
+from accordant.modelcheck.executions import by_name, confirmed, taken_again
 from accordant.modelcheck.linearizability import check as linearizability
-from accordant.modelcheck.novelty.search import NoveltySearch
-from accordant.modelcheck.trace_transfer import by_name, taken_again
 from accordant.options.stages import Stage
-from accordant.pipeline.proof.declarations import check_single
+from accordant.pipeline.proof.lemmas import check_single
+from accordant.pipeline.proof.obligations import Engine, ProofState, run
 from accordant.pipeline.proof.stages.inference import find
-from accordant.pipeline.proof.stages.scheduler import Engine, ProofState, run
-from accordant.prove.lemmas.declaration import Declaration, text_of
-from accordant.prove.lemmas.houdini import Filtered, Houdini
-from accordant.prove.observer import Observer, Progress
-from accordant.prove.options import VerifyOptions
-from accordant.prove.quorums.facts import contradictory, prove_facts
-from accordant.prove.vacuity import Evidence, findings
+from accordant.prove import Evidence, VerifyOptions, findings
+from accordant.prove.lemmas import Declaration, Filtered, Houdini, text_of
+from accordant.prove.obligations import Observer, Progress
+from accordant.prove.quorums import contradictory, prove_facts
 from accordant.upgrade import Composed, Lemma
 from accordant.upgrade.losses import exact, forgetting, lossy, needed, observed
 from accordant.upgrade.phases import Part, phases, until_stop
@@ -53,7 +51,7 @@ from accordant.upgrade.quorums import inclusions, of_all_nodes
 from accordant.verdict import FactProved, Induction, Obligation, Reachable, Unknown
 
 if TYPE_CHECKING:
-    from accordant.inference.find import Found
+    from accordant.inference import Found
 
 type _Lost = frozenset[Symbol]
 """The histories of messages that a full stop empties."""
@@ -373,14 +371,14 @@ class _Proof(ProofState):
         return confirmed(real, self._first_steps(real))
 
     def _first_steps(self, model: Model) -> Reachable | None:
-        search, steps = Search(model, begun=self._begun), steps_for(model).first
+        search, steps = ViolationSearch(model, begun=self._begun), steps_for(model).first
         work = min(work_of_steps(steps), self.options.search_seconds)
         found = search.find(claim_names(model), work, steps)
         return found and search.shown(found)
 
     def _short_search(self, model: Model) -> Reachable | None:
         self.progress(0, 1, "searching for a counterexample")
-        search = Search(model, begun=self._begun)
+        search = ViolationSearch(model, begun=self._begun)
         work = min(_FIRST_SEARCH, self.options.search_seconds)
         # Meeting a new value takes many steps, but no rare ones, so random walks find it first.
         if self._row_uses and (met := next(search.novelty.violations(self._row_uses, work), None)):
@@ -518,7 +516,7 @@ class _Proof(ProofState):
         if not self._vacuous and any(a.origin == "assumption" for a in model.axioms):
             self.progress(0, 1, "checking for vacuity")
             every = Evidence(looked="nothing")
-            for finding in findings(model, Search(model), every, 20.0):
+            for finding in findings(model, ViolationSearch(model), every, 20.0):
                 if finding.severity == "error" or finding.undecided:
                     self._vacuous = f"the versions' assumptions do not fit: {finding.message}"
         if self._vacuous:

@@ -7,10 +7,9 @@ from msgspec.structs import replace
 from accordant.heuristics import ReplayError
 from accordant.model.claims import assertions_of, selects_all
 from accordant.model.system import Model
-from accordant.modelcheck.confirm import confirmed
-from accordant.modelcheck.replay import broken_assertions, is_broken, violations
+from accordant.modelcheck.executions import broken_assertions, confirmed, is_broken, violations
+from accordant.pipeline.proof.obligations import undecided
 from accordant.pipeline.proof.stages.state import SpecState, with_answers
-from accordant.pipeline.proof.time_limit import undecided
 from accordant.verdict import (
     NOT_CHECKED,
     Cause,

@@ -7,19 +7,18 @@ from typing import Final
 from msgspec import structs
 
 from accordant.deadline import allowance, budget
-from accordant.modelcheck.background import BugSearch, Question
-from accordant.modelcheck.bug_search import EARLY_STEPS, steps_for
-from accordant.modelcheck.confirm import confirmed
-from accordant.pipeline.proof.claims import FIRST_CHECK, reported_facts
+from accordant.modelcheck.bugs import EARLY_STEPS, BugSearch, Question, steps_for
+from accordant.modelcheck.executions import confirmed
+from accordant.pipeline.proof.lemmas import FIRST_CHECK, reported_facts
+from accordant.pipeline.proof.obligations import LEAST_SECONDS
 from accordant.pipeline.proof.stages.last_run import proved_claims
-from accordant.pipeline.proof.stages.scheduler import LEAST_SECONDS
 from accordant.pipeline.proof.stages.state import SpecState, with_answers
-from accordant.prove.options import VerifyOptions
-from accordant.prove.quorums.facts import prove_facts
+from accordant.prove import VerifyOptions
+from accordant.prove.quorums import prove_facts
 from accordant.verdict import Reachable
-lazy from accordant.inference.patience import STALLED
-lazy from accordant.modelcheck.scenarios.check import decide, is_late
-lazy from accordant.pipeline.proof.concrete_refutation import ConcreteRefutation
+lazy from accordant.inference import STALLED
+lazy from accordant.modelcheck.scenarios import decide, is_late
+lazy from accordant.pipeline.proof.liveness import ConcreteRefutation
 
 _USUAL_TIMEOUT: Final = VerifyOptions().timeout
 

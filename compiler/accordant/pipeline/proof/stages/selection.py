@@ -14,21 +14,25 @@ from msgspec import structs
 from accordant.deadline import Deadline, time_left
 from accordant.diagnostics import Span
 from accordant.frontend import Compiled, abstracted
-from accordant.inference.derived.candidate import Kind
+from accordant.inference.derived import Kind
 from accordant.model.claims import assertions_of, selects_all
 from accordant.model.system import Model, Property
 from accordant.model.term import Term, symbols_of
-from accordant.pipeline.proof.declarations import with_those_that_compile
+from accordant.pipeline.proof.lemmas import with_those_that_compile
 from accordant.pipeline.proof.stages.candidates import Candidates
-from accordant.prove.counterexample import Context, CounterexampleFinder
-from accordant.prove.findings import DerivedLemmas, Findings
-from accordant.prove.lemmas.declaration import Declaration
-from accordant.prove.lemmas.in_instance import InInstance
-from accordant.prove.observer import NOBODY, Observer
-from accordant.prove.options import VerifyOptions
-from accordant.prove.quorums.facts import prove_facts, usable
+from accordant.prove import VerifyOptions
+from accordant.prove.lemmas import Declaration, InInstance
+from accordant.prove.obligations import (
+    NOBODY,
+    Context,
+    CounterexampleFinder,
+    DerivedLemmas,
+    Findings,
+    Observer,
+)
+from accordant.prove.quorums import prove_facts, usable
 from accordant.verdict import Counterexample, Key, Obligation, ObligationResult, Refuted
-lazy from accordant.prove.lemmas.on_demand import OnDemand
+lazy from accordant.prove.lemmas import OnDemand
 
 _SHARE: Final = 0.7
 """The share of the time that is left which a selection may take."""

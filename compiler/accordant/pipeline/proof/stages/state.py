@@ -8,18 +8,16 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 from msgspec import structs
 
 from accordant.deadline import Deadline, time_left
-from accordant.finite.steps.successors import initial_structure
+from accordant.finite.steps import initial_structure
 from accordant.frontend import Compiled
 from accordant.model.claims import selects_all
 from accordant.model.system import Model
-from accordant.modelcheck.bug_search import claim_names
-from accordant.modelcheck.confirm import confirmed
-from accordant.modelcheck.trace_transfer import by_name, taken_again
-from accordant.pipeline.proof.extended_proof import is_proved
-from accordant.pipeline.proof.stages.scheduler import ProofState
-from accordant.pipeline.proof.time_limit import name_of
-from accordant.prove.lemmas.declaration import Declaration
-from accordant.prove.observer import Observer
+from accordant.modelcheck.bugs import claim_names
+from accordant.modelcheck.executions import by_name, confirmed, taken_again
+from accordant.pipeline.proof.lemmas import is_proved
+from accordant.pipeline.proof.obligations import ProofState, name_of
+from accordant.prove.lemmas import Declaration
+from accordant.prove.obligations import Observer
 from accordant.verdict import (
     EventualityResult,
     FactResult,
@@ -33,7 +31,7 @@ from accordant.verdict import (
 )
 
 if TYPE_CHECKING:
-    from accordant.inference.find import Found
+    from accordant.inference import Found
     from accordant.pipeline.proof.stages.last_run import LastRun
     from accordant.pipeline.proof.stages.selection import Selected
 

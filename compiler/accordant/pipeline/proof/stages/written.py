@@ -6,12 +6,20 @@ from msgspec import structs
 
 from accordant.model.claims import selects_all
 from accordant.options.stages import Stage
-from accordant.pipeline.proof.declarations import DERIVED, compiled_with, keep, remembered, terms_of
-from accordant.pipeline.proof.extended_proof import decide_with_derived, is_proved, try_with_derived
-from accordant.pipeline.proof.induction import Until
+from accordant.pipeline.proof.lemmas import (
+    DERIVED,
+    compiled_with,
+    decide_with_derived,
+    is_proved,
+    keep,
+    remembered,
+    terms_of,
+    try_with_derived,
+)
+from accordant.pipeline.proof.obligations import Until
 from accordant.pipeline.proof.stages import guesses, last_run
 from accordant.pipeline.proof.stages.state import SpecState
-from accordant.prove.lemmas.declaration import Declaration
+from accordant.prove.lemmas import Declaration
 from accordant.verdict import Report
 lazy from accordant.pipeline.proof.stages.selection import select
 

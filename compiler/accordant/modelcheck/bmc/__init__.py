@@ -1,1 +1,0 @@
-"""Circuits and their solvers, and the steps of a model without integers as a circuit for SAT."""

@@ -1,1 +1,0 @@
-"""Explicit-state model checking: breadth-first search of finite instances."""
