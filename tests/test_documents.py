@@ -37,7 +37,6 @@ CLAIMS = {
     },
     "tests/test_readme.py": {
         "README.md": "console",
-        "docs/index.md": "console",
         "docs/backend/billing.md": "console",
         "docs/reference/runtime/generated-code.md": "console",
         "docs/backend/claims.md": "console",

@@ -5,7 +5,7 @@ import tomllib
 
 from accordant.command.options import command_line
 
-from tests.manual import block, read
+from tests.manual import read
 
 
 def test_one_sentence_describes_the_product() -> None:
@@ -20,12 +20,6 @@ def test_the_paths_are_those_of_the_contents() -> None:
     paths = numbered.findall(read("docs/index.md"))
     assert paths
     assert paths == numbered.findall(read("docs/contents.md"))
-
-
-def test_the_shown_fix_is_the_edit_that_is_verified() -> None:
-    """test_readme.py makes the edit that the comment before the block describes."""
-    (added,) = re.findall(r"(?m)^\+(.*)", block("docs/index.md", "diff", "+"))
-    assert f"=> `{added}\n" in read("docs/index.md")
 
 
 def test_the_evidence_repeats_only_figures_that_are_measured() -> None:

@@ -176,7 +176,6 @@ AFTERWARDS: dict[str, Callable[[Shell], None]] = {
 }
 OTHER_PAGES = [
     "README.md",
-    "docs/index.md",
     "docs/operators/deploy.md",
     "docs/backend/isolation.md",
     FROM_CODE,

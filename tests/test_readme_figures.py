@@ -31,7 +31,7 @@ TRUSTED = {
         f"{SERVICES}/indexing/index*.py",
         f"{SERVICES}/engines/overlaps.py",
     ],
-    "[mapping]": [f"{SERVICES}/mapping/*.py"],
+    "[mapping]": [f"{SERVICES}/mapping/**/*.py"],
 }
 """For each row of the table of what is trusted: some of its words, and its source files."""
 

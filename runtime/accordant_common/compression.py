@@ -1,4 +1,8 @@
-"""Reads compressed data in bounded memory. Its first bytes tell the format, not a file's name."""
+"""Reads compressed data in bounded memory. Its first bytes tell the format, not a file's name.
+
+xopen and the standard library's `open` take a damaged later stream of bzip2 or xz for the file's
+end, and so lose the rest of the text without an error.
+"""
 
 import bz2
 import lzma

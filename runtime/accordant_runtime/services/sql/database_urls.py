@@ -4,6 +4,8 @@ Objects are recognized by their shape, so no library is imported. No error quote
 
 A PostgreSQL URL is read as SQLAlchemy reads it if it names a driver, and otherwise as libpq does.
 SQLAlchemy's `host=a:5432` and `host=a&host=b` always apply, since its URLs need not name a driver.
+psycopg's `conninfo` does not fit: it refuses SQLAlchemy's and Prisma's URLs, keeps only the last of
+several `host` options, and quotes passwords in errors.
 """
 
 import os

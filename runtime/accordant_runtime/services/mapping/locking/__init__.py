@@ -9,5 +9,8 @@ Locks and SERIALIZABLE do not protect against each other, so the nodes of such a
 (service.py). direct.py runs the same code without a node, on a connection (borrowed.py) that Django
 or SQLAlchemy lends (django_lender.py, sqlalchemy_lender.py).
 
+Every new query on mapped rows must first call `MappedTransaction.selecting`.
+tests/services/test_operations_locks.py interrupts each call before each statement.
+
 See docs/reference/runtime/operations.md.
 """
