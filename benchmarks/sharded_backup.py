@@ -20,7 +20,8 @@ from typing import Any, Final, NamedTuple
 from accordant_runtime.services.engines import postgresql, sqlite
 from accordant_runtime.services.sql.tables import tables_of
 from accordant_runtime.services.sql.transaction import Database, statement
-from accordant_runtime.sharded import AsyncStore, backups, values
+from accordant_runtime.sharded import AsyncStore, values
+from accordant_runtime.sharded.backup import backups
 from accordant_runtime.sharded.locking import Lock
 from accordant_runtime.sharded.protocol import spec
 from accordant_runtime.sharded.session import Session

@@ -20,6 +20,7 @@ from tests.packages import (
     NAMES,
     PACKAGES,
     ROOT,
+    ROOTS,
     TIERS,
     dotted,
     full,
@@ -226,10 +227,10 @@ def test_no_folders_import_each_other() -> None:
         pytest.fail(" -> ".join(reversed(circle.args[1])))
 
 
-def test_no_folder_with_an_entry_module_is_large() -> None:
-    files = Counter(path.parent for path in tracked())
-    sizes = {name: files[ROOT / NAMES[name].parent] for name in filter(is_entry, NAMES)}
-    assert {name: size for name, size in sizes.items() if size > MOST_FILES} == {}
+def test_no_folder_is_large() -> None:
+    sizes = Counter(path.relative_to(ROOT).parent for path in tracked())
+    large = {str(path): size for path, size in sizes.items() if size > MOST_FILES}
+    assert {name: size for name, size in large.items() if name.startswith(ROOTS)} == {}
 
 
 def reachable(package: str, without: str = "") -> set[str]:

@@ -8,7 +8,7 @@ import pytest
 from accordant.deadline import OutOfTime, time_left
 from accordant.pipeline.proof.liveness.liveness_claims import Liveness
 from accordant.verdict import EventualityResult, Unknown
-from accordant_runtime.caveats import caveats
+from accordant_runtime.host.caveats import caveats
 
 from tests.command.running import run
 

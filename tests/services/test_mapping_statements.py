@@ -10,7 +10,7 @@ import sqlalchemy as sa
 from accordant_runtime import Converted, Rows
 from accordant_runtime.payloads import pack
 from accordant_runtime.services.connection import ServiceError
-from accordant_runtime.services.mapping.sqlalchemy_statements import SQLAlchemyBuilder
+from accordant_runtime.services.mapping.orms.sqlalchemy_statements import SQLAlchemyBuilder
 from sqlalchemy.dialects.postgresql import TSVECTOR
 
 from tests.servers.postgresql import PgBouncer, shared

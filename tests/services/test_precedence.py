@@ -6,7 +6,7 @@ from contextlib import closing
 import pytest
 import sqlalchemy
 from accordant_runtime.services.mapping.models import Field, Kind
-from accordant_runtime.services.mapping.sqlalchemy_statements import SQLAlchemyBuilder, same
+from accordant_runtime.services.mapping.orms.sqlalchemy_statements import SQLAlchemyBuilder, same
 from accordant_runtime.services.mapping.statements import Infix, Select, Term
 from sqlalchemy.dialects import sqlite
 

@@ -7,7 +7,8 @@ from pathlib import Path
 from random import Random
 
 import pytest
-from accordant_runtime.sharded import AsyncStore, Store, Unavailable, backups, snapshots
+from accordant_runtime.sharded import AsyncStore, Store, Unavailable
+from accordant_runtime.sharded.backup import backups, snapshots
 from accordant_runtime.sharded.placement import moves, slot_and_page
 
 from tests.servers import postgresql

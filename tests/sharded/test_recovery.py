@@ -18,9 +18,9 @@ from accordant_runtime.sharded import (
     rebalancing,
     repairing,
     session,
-    snapshots,
     waiting,
 )
+from accordant_runtime.sharded.backup import snapshots
 from accordant_runtime.sharded.placement import moves
 
 from tests.sharded.stores import FULL, NAMES, URL, copy, destroy, everything, rows

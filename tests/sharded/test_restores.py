@@ -7,15 +7,8 @@ from contextlib import closing
 from itertools import count
 
 import pytest
-from accordant_runtime.sharded import (
-    AsyncStore,
-    Damaged,
-    DataLoss,
-    Store,
-    Unavailable,
-    replaced,
-    restoring,
-)
+from accordant_runtime.sharded import AsyncStore, Damaged, DataLoss, Store, Unavailable
+from accordant_runtime.sharded.backup import replaced, restoring
 from accordant_runtime.sharded.command.main import main
 from accordant_runtime.sharded.links import Link
 

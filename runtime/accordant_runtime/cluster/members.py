@@ -15,9 +15,9 @@ from accordant_runtime.cluster.plan import ADMIN, new_node, write_config
 from accordant_runtime.cluster.upgrade_data import refusing
 from accordant_runtime.contract import NodeId
 from accordant_runtime.host.config import ClusterConfig
+from accordant_runtime.host.raft_state import reconfigurable
 from accordant_runtime.membership import node_prefixes
 from accordant_runtime.raft.administration import Administration, MembershipError, MemberStatus
-from accordant_runtime.raft_state import reconfigurable
 from accordant_runtime.roster import open_roles, refusal
 from accordant_runtime.wire.calls import ClientError
 

@@ -27,9 +27,9 @@ from accordant_runtime.host.creation import ORIGIN
 from accordant_runtime.host.membership import directory
 from accordant_runtime.host.membership.identity import identity
 from accordant_runtime.host.membership.zero_owner import choose
+from accordant_runtime.host.raft_state import reconfigurable
 from accordant_runtime.host.upgrades.data import migrate
 from accordant_runtime.kv.disk_replacement import is_raft
-from accordant_runtime.raft_state import reconfigurable
 from accordant_runtime.storage import disk_ids
 from accordant_runtime.storage.copying import sync_files
 from accordant_runtime.storage.directory import (

@@ -27,8 +27,8 @@ from accordant_runtime.host.membership.directory import (
 )
 from accordant_runtime.host.membership.identity import identity
 from accordant_runtime.host.membership.members import Removed
+from accordant_runtime.host.raft_state import reconfigurable
 from accordant_runtime.kv.disk_replacement import inherited, is_raft, newest
-from accordant_runtime.raft_state import reconfigurable
 from accordant_runtime.storage.copying import link_files, sync_files
 from accordant_runtime.storage.directory import APPLICATION, StorageError
 from accordant_runtime.storage.disk_ids import DiskIds, successor, write_notes

@@ -8,9 +8,9 @@ from importlib import import_module
 from typing import Any, Final
 
 from accordant_runtime.calls import Values, needing_cluster
-from accordant_runtime.caveats import log_caveats
 from accordant_runtime.contract import Module
 from accordant_runtime.groups import grouped_services
+from accordant_runtime.host.caveats import log_caveats
 from accordant_runtime.host.config import ConfigError
 from accordant_runtime.host.membership.without_cluster import without_nodes
 from accordant_runtime.host.monitoring.logger import node_logger

@@ -22,7 +22,6 @@ from typing import Any, Final, cast
 
 from prometheus_client import CollectorRegistry
 
-from accordant_runtime.caveats import log_caveats
 from accordant_runtime.contexts import await_in, call_in_copy
 from accordant_runtime.contract import (
     Message,
@@ -46,6 +45,7 @@ from accordant_runtime.host.calls.running_tasks import RunningTasks
 from accordant_runtime.host.calls.service_calls import ServiceCalls
 from accordant_runtime.host.calls.submissions import Submissions
 from accordant_runtime.host.calls.task_admission import Turns
+from accordant_runtime.host.caveats import log_caveats
 from accordant_runtime.host.clients.callers import Callers
 from accordant_runtime.host.clients.operations import OPERATIONS
 from accordant_runtime.host.clients.requests import Answers, Requests
@@ -70,6 +70,7 @@ from accordant_runtime.host.network.peers import Peers
 from accordant_runtime.host.node_clock import NodeClock, SystemClock
 from accordant_runtime.host.options import DEFAULT_OPTIONS as DEFAULT_OPTIONS
 from accordant_runtime.host.options import Options as Options
+from accordant_runtime.host.raft_state import reconfigurable
 from accordant_runtime.host.restarts import PAUSED, beginning, paused_state, resume
 from accordant_runtime.host.security.credentials import Credentials
 from accordant_runtime.host.security.password import password_of
@@ -81,7 +82,6 @@ from accordant_runtime.host.upgrades.data import TYPES_ONLY, migrate
 from accordant_runtime.large_values import LARGE, large_parts
 from accordant_runtime.membership import nodes
 from accordant_runtime.outbox import Outbox
-from accordant_runtime.raft_state import reconfigurable
 from accordant_runtime.services.spellings.of_node import NodeSpellings
 from accordant_runtime.storage.counter_file import CountFile, read_count
 from accordant_runtime.storage.directory import APPLICATION, StorageError, is_full

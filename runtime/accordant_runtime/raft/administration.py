@@ -25,8 +25,8 @@ from accordant_runtime.host.clients.channel import Channel
 from accordant_runtime.host.config import Address, ClusterConfig
 from accordant_runtime.host.membership.directory import address_of
 from accordant_runtime.host.membership.joining import View, ask_view
+from accordant_runtime.host.raft_state import RaftState
 from accordant_runtime.host.security.tls import client_context
-from accordant_runtime.raft_state import RaftState
 from accordant_runtime.wire.calls import AccessDenied, ClientError, Disconnected, Unavailable
 from accordant_runtime.wire.directory import Entry
 

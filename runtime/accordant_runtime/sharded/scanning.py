@@ -5,7 +5,7 @@ from contextlib import aclosing
 from functools import partial
 from typing import Any, Final
 
-from accordant_runtime.sharded import replaced
+from accordant_runtime.sharded.backup import replaced
 from accordant_runtime.sharded.errors import Unavailable
 from accordant_runtime.sharded.protocol import spec
 from accordant_runtime.sharded.results import Progress

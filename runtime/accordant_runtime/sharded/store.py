@@ -9,8 +9,6 @@ from pathlib import Path
 from typing import Any, Self
 
 from accordant_runtime.sharded import (
-    backup_file,
-    backups,
     checking,
     copies,
     health,
@@ -19,9 +17,9 @@ from accordant_runtime.sharded import (
     relocating,
     repairing,
     reserves,
-    restoring,
     values,
 )
+from accordant_runtime.sharded.backup import backup_file, backups, restoring
 from accordant_runtime.sharded.errors import UsageError
 from accordant_runtime.sharded.locking import Lock
 from accordant_runtime.sharded.plans import Approval

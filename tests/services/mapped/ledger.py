@@ -7,7 +7,7 @@ from unittest import mock
 import sqlalchemy as sa
 from accordant_runtime import Converted, Rows
 from accordant_runtime.services.mapping import queries
-from accordant_runtime.services.mapping.selections import Selector
+from accordant_runtime.services.mapping.searching.selections import Selector
 
 from tests.services.mapped.support import django_database, opened, service_in, unchecked
 from tests.services.mapped.with_sqlalchemy import engine_for

@@ -148,7 +148,7 @@ def _is_about_rows(test: Expression) -> bool:
 
 
 def has_sql(term: Expression) -> bool:
-    """Whether the runtime can probably turn a stored term into SQL (mapping/symbolic.py)."""
+    """Whether the runtime can probably turn a stored term into SQL (see `mapping.searching`)."""
     match term:
         case checked.Arithmetic() if term.nonlinear or term.operator not in ("+", "-", "*"):
             return False

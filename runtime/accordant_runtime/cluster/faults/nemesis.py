@@ -21,7 +21,7 @@ from accordant_runtime.cluster.driver import NodeDown
 from accordant_runtime.cluster.errors import ClusterFailure
 from accordant_runtime.cluster.upgrade_data import UpgradeOptions
 from accordant_runtime.contract import Module, NodeId, clock_drift, pausing, stopping
-from accordant_runtime.raft_state import reconfigurable
+from accordant_runtime.host.raft_state import reconfigurable
 from accordant_runtime.roster import open_roles
 
 _OF_CALLS: Final = ("lost answers", "late calls")

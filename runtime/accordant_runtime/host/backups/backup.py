@@ -15,7 +15,7 @@ from typing import Any, Final
 
 from accordant_runtime.host.clients.channel import Channel
 from accordant_runtime.host.clients.sessions import Call
-from accordant_runtime.raft_state import read_index, reconfigurable
+from accordant_runtime.host.raft_state import read_index, reconfigurable
 from accordant_runtime.wire.calls import ClientError, Unavailable
 
 _PIECE: Final = 192 * 1024

@@ -15,8 +15,8 @@ from accordant_runtime.host.clients.sessions import Call, Operation
 from accordant_runtime.host.membership.identity import shared
 from accordant_runtime.host.membership.joining import View
 from accordant_runtime.host.membership.members import Members
+from accordant_runtime.host.raft_state import raft_state
 from accordant_runtime.host.security.tls import CLIENT, NODE
-from accordant_runtime.raft_state import raft_state
 from accordant_runtime.roster import fixed_roles, refusal
 from accordant_runtime.wire.calls import ClientError, OutputsMissed
 from accordant_runtime.wire.hello import briefly

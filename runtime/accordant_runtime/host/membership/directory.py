@@ -26,7 +26,7 @@ from accordant_runtime.host.config import (
     NodeConfig,
     parse_address,
 )
-from accordant_runtime.raft_state import reconfigurable
+from accordant_runtime.host.raft_state import reconfigurable
 from accordant_runtime.roster import fixed_roles, refusal
 from accordant_runtime.storage.directory import StorageError, unusable
 from accordant_runtime.wire.directory import Entry

@@ -30,8 +30,8 @@ from accordant_runtime.host.membership.directory import (
 )
 from accordant_runtime.host.membership.identity import identity, shared
 from accordant_runtime.host.membership.members import Removed
+from accordant_runtime.host.raft_state import RaftState
 from accordant_runtime.host.security.tls import dial_context
-from accordant_runtime.raft_state import RaftState
 from accordant_runtime.roster import open_roles, refusal
 from accordant_runtime.storage.directory import StorageError, unusable
 from accordant_runtime.storage.disk_ids import unrelated, write_notes

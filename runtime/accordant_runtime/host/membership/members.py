@@ -42,7 +42,7 @@ from accordant_runtime.host.membership.directory import (
 from accordant_runtime.host.membership.identity import identity, shared
 from accordant_runtime.host.network.disk_checks import Disks
 from accordant_runtime.host.network.peers import Peers
-from accordant_runtime.raft_state import in_configuration
+from accordant_runtime.host.raft_state import in_configuration
 from accordant_runtime.roster import open_roles, refusal
 from accordant_runtime.storage.directory import StorageError
 from accordant_runtime.storage.disk_ids import generation

@@ -5,8 +5,8 @@ from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any, Final
 
-from accordant_runtime.caveats import caveats
 from accordant_runtime.host.calls.running_tasks import RunningTask
+from accordant_runtime.host.caveats import caveats
 from accordant_runtime.threads import Future
 
 _PATIENCE: Final = 2.0

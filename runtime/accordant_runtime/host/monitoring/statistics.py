@@ -25,7 +25,7 @@ from prometheus_client.utils import floatToGoString
 
 from accordant_runtime.contract import Role
 from accordant_runtime.host.config import Address, ConfigError
-from accordant_runtime.raft_state import lags
+from accordant_runtime.host.raft_state import lags
 
 _BATCHES: Final = (1, 2, 5, 10, 20, 50, 100, 200, 500, 1000)
 _SECONDS: Final = (0.0001, 0.0002, 0.0005, 0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.1, 0.5, 1.0)

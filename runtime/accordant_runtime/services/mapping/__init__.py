@@ -7,12 +7,12 @@ also opens the connections (sessions.py, sqlite_sessions.py) and builds the stat
 the statements have all the safeguards of the service's engine.
 
 At the start, fitting.py compares the declaration with the spec and with the database's catalog, and
-returns a layout (layout.py). A call then reads rows on demand (transaction.py, searches.py), and
+returns a layout (layout.py). A call then reads rows on demand (transaction.py, searching/), and
 its writes become changes of rows (changes.py). Read `connection` first, for how these fit together.
 
 Triggers keep other code from changing mapped values, since no hook of an ORM sees every write. It
-may still write those tables, so no index of ours could stay right: symbolic.py turns an index's
-generated method into queries instead, and sums.py a sum into one statement.
+may still write those tables, so no index of ours could stay right: searching/ turns an index's
+generated method into queries instead.
 
 See docs/reference/runtime/mapped-tables.md.
 """

@@ -63,8 +63,8 @@ from accordant_runtime.services.mapping.layout import Variable
 from accordant_runtime.services.mapping.library import Library
 from accordant_runtime.services.mapping.models import Misfit
 from accordant_runtime.services.mapping.notices import log_notices
-from accordant_runtime.services.mapping.search_queries import Translator, translator
-from accordant_runtime.services.mapping.searches import MappedSearcher
+from accordant_runtime.services.mapping.searching.search_queries import Translator, translator
+from accordant_runtime.services.mapping.searching.searches import MappedSearcher
 from accordant_runtime.services.mapping.transaction import MappedTransaction
 from accordant_runtime.services.mapping.triggers.checking import Guards
 from accordant_runtime.services.mapping.triggers.policy import SIGNATURE

@@ -4,7 +4,7 @@ from collections.abc import Mapping
 from typing import Any, Final
 
 from accordant_runtime.services.mapping.layout import MappedTable, Variable, columns_of
-from accordant_runtime.services.mapping.search_queries import Translator
+from accordant_runtime.services.mapping.searching.search_queries import Translator
 from accordant_runtime.services.mapping.usage import Scan, Usage
 
 _OF_ALL_ROWS: Final = {

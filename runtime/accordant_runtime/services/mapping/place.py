@@ -62,10 +62,10 @@ from accordant_runtime.services.sql.transaction import Failure, Unusable
 from accordant_runtime.services.sql_views.view_dialects import PostgreSQLViews, SQLiteViews
 from accordant_runtime.user_modules import import_user_module, located, missing_module
 lazy from accordant_runtime.services.engines.postgresql import Server, of_service, snapshot
-lazy from accordant_runtime.services.mapping.django_models import Django
+lazy from accordant_runtime.services.mapping.orms.django_models import Django
+lazy from accordant_runtime.services.mapping.orms.sqlalchemy_tables import SQLAlchemy
 lazy from accordant_runtime.services.mapping.postgresql import SETTINGS, PostgreSQL, earlier_schema
 lazy from accordant_runtime.services.mapping.sessions import Sessions
-lazy from accordant_runtime.services.mapping.sqlalchemy_tables import SQLAlchemy
 
 
 async def connect(declaration: Declaration, place: str | Tables, caller: Caller) -> Connection:

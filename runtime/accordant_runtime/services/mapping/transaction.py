@@ -13,9 +13,9 @@ from accordant_runtime.services.lazy_variables import ABSENT
 from accordant_runtime.services.mapping import queries
 from accordant_runtime.services.mapping.columns import Column
 from accordant_runtime.services.mapping.dialect import Row
-from accordant_runtime.services.mapping.guesses import Guesses
 from accordant_runtime.services.mapping.layout import MappedTable, RowId, Variable
 from accordant_runtime.services.mapping.numbers import Numbers, refuse_uuid
+from accordant_runtime.services.mapping.searching.guesses import Guesses
 from accordant_runtime.services.sql.tables import Keys, Table
 from accordant_runtime.services.sql.transaction import (
     Database,

@@ -8,7 +8,6 @@ from typing import Any, Final
 
 from accordant_runtime.services.connection import ServiceError
 from accordant_runtime.services.mapping.declared import Tables
-from accordant_runtime.services.mapping.django_models import alias_of
 from accordant_runtime.services.mapping.layout import MappedTable, RowId
 from accordant_runtime.services.mapping.locking.borrowed import Command, Rows, Written
 from accordant_runtime.services.mapping.locking.deletions import Followed
@@ -20,6 +19,7 @@ from accordant_runtime.services.mapping.locking.psycopg_batches import (
     with_placeholders,
 )
 from accordant_runtime.services.mapping.models import Misfit
+from accordant_runtime.services.mapping.orms.django_models import alias_of
 from accordant_runtime.services.sql.transaction import Failure
 
 _db: Final[Any] = import_module("django.db")

@@ -30,7 +30,7 @@ from accordant_runtime.services.mapping.locking.plan import (
 )
 from accordant_runtime.services.mapping.locking.row_locks import RowLocks
 from accordant_runtime.services.mapping.locking.transaction import LockingTransaction
-from accordant_runtime.services.mapping.search_queries import Group
+from accordant_runtime.services.mapping.searching.search_queries import Group
 from accordant_runtime.services.sql.database import Answers, Begun, Effects, QueuedCall, SeenDraft
 from accordant_runtime.services.sql.transaction import (
     Conflict,

@@ -19,8 +19,8 @@ from accordant_runtime.services.mapping.locking.own_transactions import own_tran
 from accordant_runtime.services.mapping.locking.sqlalchemy_commits import Outcome, outcome_of
 from accordant_runtime.services.mapping.locking.sqlalchemy_objects import Objects
 from accordant_runtime.services.mapping.models import Misfit
-from accordant_runtime.services.mapping.sqlalchemy_savepoints import release_would_commit
-from accordant_runtime.services.mapping.sqlalchemy_tables import mappers_of, table_of
+from accordant_runtime.services.mapping.orms.sqlalchemy_savepoints import release_would_commit
+from accordant_runtime.services.mapping.orms.sqlalchemy_tables import mappers_of, table_of
 lazy from accordant_runtime.services.mapping.locking import psycopg_pipelines
 
 _sql: Final[Any] = import_module("sqlalchemy")

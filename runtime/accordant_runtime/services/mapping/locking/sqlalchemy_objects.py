@@ -11,7 +11,7 @@ from typing import Any, Final
 
 from accordant_runtime.services.mapping.layout import MappedTable, RowId
 from accordant_runtime.services.mapping.locking.borrowed import Written
-from accordant_runtime.services.mapping.sqlalchemy_relationships import (
+from accordant_runtime.services.mapping.orms.sqlalchemy_relationships import (
     all_mappers,
     relationships_of,
 )

@@ -12,7 +12,7 @@ from accordant_runtime.services.declaration import Declaration
 from accordant_runtime.services.mapping.declared import Tables, waived_services
 from accordant_runtime.services.mapping.dialect import folded
 from accordant_runtime.services.mapping.models import Misfit
-from accordant_runtime.services.mapping.sqlalchemy_tables import table_of
+from accordant_runtime.services.mapping.orms.sqlalchemy_tables import table_of
 from accordant_runtime.services.mapping.triggers import waivers
 from accordant_runtime.services.mapping.triggers.sqlite import SQLiteTriggers
 from accordant_runtime.services.sql.transaction import Statement

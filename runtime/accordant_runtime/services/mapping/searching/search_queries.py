@@ -14,14 +14,13 @@ from typing import Any, Final, NamedTuple, assert_never
 
 from accordant_runtime.services.declaration import Declaration
 from accordant_runtime.services.indexing.indexes import Index, Query
-from accordant_runtime.services.mapping import symbolic
 from accordant_runtime.services.mapping.columns import Column
 from accordant_runtime.services.mapping.dialect import Wire
 from accordant_runtime.services.mapping.layout import MappedTable, Variable
 from accordant_runtime.services.mapping.models import TIMES, Kind
 from accordant_runtime.services.mapping.queries import Where, is_null
-from accordant_runtime.services.mapping.statements import Expression, Infix, Order, Term
-from accordant_runtime.services.mapping.symbolic import (
+from accordant_runtime.services.mapping.searching import symbolic
+from accordant_runtime.services.mapping.searching.symbolic import (
     Bound,
     Entries,
     Equals,
@@ -37,6 +36,7 @@ from accordant_runtime.services.mapping.symbolic import (
     UnknownRow,
     Within,
 )
+from accordant_runtime.services.mapping.statements import Expression, Infix, Order, Term
 from accordant_runtime.services.sql.transaction import Violation
 from accordant_runtime.types import IntegerShape, IntShape
 

@@ -16,7 +16,8 @@ from hashlib import sha256
 from typing import Any, Final
 from uuid import uuid4
 
-from accordant_runtime.sharded import replaced, values
+from accordant_runtime.sharded import values
+from accordant_runtime.sharded.backup import replaced
 from accordant_runtime.sharded.checking import require_agreement
 from accordant_runtime.sharded.errors import StoreError, Unavailable
 from accordant_runtime.sharded.layout import Layout, Lease, Undo

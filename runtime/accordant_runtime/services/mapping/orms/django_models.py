@@ -7,9 +7,9 @@ from importlib import import_module
 from typing import Any, Final
 
 from accordant_runtime.django_connections import call_and_close
-from accordant_runtime.services.mapping.django_statements import DjangoBuilder
 from accordant_runtime.services.mapping.library import Session
 from accordant_runtime.services.mapping.models import Choice, Field, Kind, Misfit, Model, Parent
+from accordant_runtime.services.mapping.orms.django_statements import DjangoBuilder
 from accordant_runtime.services.mapping.statements import Builder
 from accordant_runtime.services.sql.database_urls import as_url
 

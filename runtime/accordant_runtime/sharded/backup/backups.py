@@ -13,7 +13,8 @@ from typing import Any
 
 from accordant_common.files import drafting, sync_directory
 
-from accordant_runtime.sharded import backup_file, replaced
+from accordant_runtime.sharded.backup import backup_file, replaced
+from accordant_runtime.sharded.backup.snapshots import Snapshots, has_snapshots
 from accordant_runtime.sharded.checking import require_agreement
 from accordant_runtime.sharded.errors import Damaged, Unavailable, UsageError
 from accordant_runtime.sharded.layout import interrupted
@@ -23,7 +24,6 @@ from accordant_runtime.sharded.protocol import has_ended
 from accordant_runtime.sharded.results import Progress, Totals
 from accordant_runtime.sharded.routing import Keys, settled_pages
 from accordant_runtime.sharded.scanning import contents
-from accordant_runtime.sharded.snapshots import Snapshots, has_snapshots
 from accordant_runtime.sharded.waiting import answered, each
 
 

@@ -17,18 +17,24 @@ from typing import Any, Final
 
 from accordant_runtime.contract import Role, Write
 from accordant_runtime.services.indexing.indexes import Change, Indexes, Query, Searcher
-from accordant_runtime.services.mapping import sums
 from accordant_runtime.services.mapping.changes import RowChanges
 from accordant_runtime.services.mapping.dialect import Row
 from accordant_runtime.services.mapping.layout import MappedTable, RowId, Variable
-from accordant_runtime.services.mapping.search_queries import (
+from accordant_runtime.services.mapping.searching import sums
+from accordant_runtime.services.mapping.searching.search_queries import (
     Alternative,
     Translator,
     equations,
     matches,
 )
-from accordant_runtime.services.mapping.selections import Paths, Selector, scope_of
-from accordant_runtime.services.mapping.symbolic import Entries, Plain, StandIn, Test, UnknownRow
+from accordant_runtime.services.mapping.searching.selections import Paths, Selector, scope_of
+from accordant_runtime.services.mapping.searching.symbolic import (
+    Entries,
+    Plain,
+    StandIn,
+    Test,
+    UnknownRow,
+)
 from accordant_runtime.services.mapping.transaction import MappedTransaction
 from accordant_runtime.services.sql.tables import Table
 from accordant_runtime.services.sql.transaction import Failure, Result, Statement

@@ -14,7 +14,8 @@ from typing import Any, Final
 from accordant_common.files import Draft
 from accordant_common.text_files import TextError, read_text
 
-from accordant_runtime.sharded import replaced, values
+from accordant_runtime.sharded import values
+from accordant_runtime.sharded.backup import replaced
 from accordant_runtime.sharded.errors import UsageError
 from accordant_runtime.sharded.protocol import spec
 from accordant_runtime.sharded.results import Receipt, Totals

@@ -15,22 +15,22 @@ from decimal import Decimal
 from functools import reduce
 from typing import Any, Final
 
-from accordant_runtime.services.mapping import symbolic
 from accordant_runtime.services.mapping.columns import Column
 from accordant_runtime.services.mapping.dialect import Dialect
 from accordant_runtime.services.mapping.layout import MappedTable
 from accordant_runtime.services.mapping.models import Kind
 from accordant_runtime.services.mapping.queries import Where, is_null
-from accordant_runtime.services.mapping.search_queries import condition
-from accordant_runtime.services.mapping.selections import Paths, columns_in, scope_of
-from accordant_runtime.services.mapping.statements import NEVER, Expression, Infix, Term, call
-from accordant_runtime.services.mapping.symbolic import (
+from accordant_runtime.services.mapping.searching import symbolic
+from accordant_runtime.services.mapping.searching.search_queries import condition
+from accordant_runtime.services.mapping.searching.selections import Paths, columns_in, scope_of
+from accordant_runtime.services.mapping.searching.symbolic import (
     Bound,
     Number,
     Test,
     UnknownRow,
     identity,
 )
+from accordant_runtime.services.mapping.statements import NEVER, Expression, Infix, Term, call
 from accordant_runtime.services.sql.transaction import Failure, Result, Statement
 from accordant_runtime.types import IntShape
 

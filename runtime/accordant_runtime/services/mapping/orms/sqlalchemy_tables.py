@@ -12,8 +12,6 @@ from functools import cached_property, partial
 from importlib import import_module
 from typing import Any, Final
 
-# It must listen before the application sets the savepoint around its first call.
-from accordant_runtime.services.mapping import sqlalchemy_savepoints  # noqa: F401  it listens
 from accordant_runtime.services.mapping.library import Session
 from accordant_runtime.services.mapping.models import (
     SESSION_ZONE,
@@ -24,13 +22,16 @@ from accordant_runtime.services.mapping.models import (
     Model,
     Parent,
 )
-from accordant_runtime.services.mapping.sqlalchemy_relationships import (
+
+# It must listen before the application sets the savepoint around its first call.
+from accordant_runtime.services.mapping.orms import sqlalchemy_savepoints  # noqa: F401  it listens
+from accordant_runtime.services.mapping.orms.sqlalchemy_relationships import (
     all_mappers,
     children_of,
     no_delete,
     unknown_children,
 )
-from accordant_runtime.services.mapping.sqlalchemy_statements import (
+from accordant_runtime.services.mapping.orms.sqlalchemy_statements import (
     SQLAlchemyBuilder,
     same,
     selected,

@@ -13,8 +13,8 @@ from accordant_runtime.services.mapping import queries
 from accordant_runtime.services.mapping.columns import Column
 from accordant_runtime.services.mapping.layout import MappedTable, RowId
 from accordant_runtime.services.mapping.queries import Where
-from accordant_runtime.services.mapping.search_queries import condition, equations
-from accordant_runtime.services.mapping.symbolic import (
+from accordant_runtime.services.mapping.searching.search_queries import condition, equations
+from accordant_runtime.services.mapping.searching.symbolic import (
     Bound,
     Equals,
     Is,

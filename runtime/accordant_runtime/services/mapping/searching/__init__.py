@@ -1,0 +1,1 @@
+"""Searches, loops and sums over mapped variables, as queries. Read `searches` first."""
