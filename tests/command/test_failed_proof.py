@@ -112,9 +112,10 @@ def test_written_invariants_that_are_not_inductive():
     start = lines.index("Node.on_first does not preserve second:")
     assert lines[start + 1 : start + 6] == [
         "  line 26     sent Second implies requested Go",
-        "  where       Node: n1",
-        "  before      not requested Go at n1; sent First from n1 to every Node",
-        "  step        n1: on First from n1  (line 17)",
+        "  where       Node: n1, n2",
+        "  before      not requested Go at n1; not requested Go at n2; sent First from n2 to every "
+        "Node",
+        "  step        n1: on First from n2  (line 17)",
         "  after       sent Second from n1 to every Node",
     ]
 

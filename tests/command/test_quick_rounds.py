@@ -4,8 +4,8 @@ from collections import Counter
 
 import accordant
 import pytest
-from accordant.inference.derived.candidate import Candidate, Kind
-from accordant.inference.derived.flow import Flow
+from accordant.inference.derived.analysis.candidate import Candidate, Kind
+from accordant.inference.derived.analysis.flow import Flow
 from accordant.model.term import Apply, AtMost, Number
 from accordant.pipeline.proof.stages import candidates
 from accordant.prove.lemmas.in_instance import InInstance

@@ -425,7 +425,7 @@ def test_results_are_cached_for_the_same_code_and_spec(monkeypatch, work):
     sources = answering(monkeypatch, lambda *_: (Check("Store", "recovery", "validated"),))
     first = run("build", "once.accord")
     assert sources == [MODULE.read_text()]
-    assert (run("build", "once.accord"), run("validate", MODULE).code) == (first, 0)
+    assert (run("build", "once.accord").out, run("validate", MODULE).code) == (first.out, 0)
     assert len(sources) == 1
     run("validate", MODULE, "--no-cache")
     assert len(sources) == 2

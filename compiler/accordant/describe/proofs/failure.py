@@ -271,10 +271,10 @@ def _line_for(report: Report, chosen: ObligationResult, nodes: Mapping[str, Node
         advice = f"{own}, or {advice}"
     advice = already_excluded(report, node.span, found) or advice
     if advice == ADD:
-        return f"{condition} exclude it. {invariant_to_write(model, chosen)}"
-    later = _later_violation(report, node, nodes)
-    sentences = later, f"{condition} {advice}.", _OUTLINES
-    return " ".join(filter(None, sentences))
+        sentences = f"{condition} exclude it.", invariant_to_write(model, chosen)
+    else:
+        sentences = f"{condition} {advice}.", _OUTLINES
+    return " ".join(filter(None, (_later_violation(report, node, nodes), *sentences)))
 
 
 def _what_to_run(report: Report, chosen: ObligationResult | None) -> tuple[str, ...]:

@@ -16,7 +16,7 @@ from accordant.model.system import Model
 from accordant.model.term import Term
 from accordant.verdict import Counterexample, Report
 lazy from accordant.inference import lasting_outlines
-lazy from accordant.inference.derived import Flow
+lazy from accordant.inference.derived.analysis import Flow
 
 _WORK = 10.0
 """The most work for restating the outlines of a model."""

@@ -27,7 +27,7 @@ from accordant.finite.domains import (
     without_elements,
 )
 from accordant.finite.reference import evaluate
-from accordant.finite.steps import machine
+from accordant.finite.steps import initial_structure, machine
 from accordant.model.formulas.tags import padding_invariants
 from accordant.model.sorts import SetSort
 from accordant.model.system import Axiom, Model, Property
@@ -302,7 +302,7 @@ class CounterexampleFinder:
 
     def _with_fewer_values(self, obligation: Obligation, found: Counterexample) -> Counterexample:
         """Remove the nodes and values that occur nowhere, as long as it stays a counterexample."""
-        model, used = self.context.model, {*_stored(found)}
+        model, used = self.context.model, {*_stored(self.context.model, found)}
         sets = (declared.sort for declared in model.sorts_of(SetSort))
         for sort in sorted(spare_sorts(model).union(model.orders, sets), key=str):
             values = found.before.carriers[sort]
@@ -318,13 +318,14 @@ class CounterexampleFinder:
         return found
 
 
-def _stored(found: Counterexample) -> Iterator[tuple[Sort, Value]]:
-    """Yield the values in a step, and in the variables before it."""
+def _stored(model: Model, found: Counterexample) -> Iterator[tuple[Sort, Value]]:
+    """Yield the values in a step, and in the variables before it, except in their initial rows."""
     before = found.before
+    initial = initial_structure(model, before).relations
     arguments = found.step.arguments if found.step else {}
     values = [(parameter.sort, value) for parameter, value in arguments.items()]
     for symbol, rows in before.relations.items():
-        own = rows if symbol.mutable else ()
+        own = (row for row in rows if symbol.mutable and row not in initial[symbol])
         values += (pair for row in own for pair in zip(symbol.arguments, row, strict=True))
     for symbol, table in before.functions.items():
         values += ((symbol.result, value) for value in table.values() if symbol.mutable)
