@@ -105,9 +105,9 @@ PARTS: Final[dict[str, Stubbed | Rows]] = {
     "preconditions": Stubbed("inference.derived.derivation.preconditions", _empty),
     "outputs": Stubbed("inference.derived.derivation.of_outputs", _empty),
     "second-preconditions": Stubbed("inference.derived.derivation.of_preconditions", _empty),
-    "counters": Stubbed("inference.derived.places.of_variables", _empty),
-    "issuers": Stubbed("inference.derived.places.kept", _none),
-    "stages": Stubbed("inference.derived.stages.Stages.passed", _empty),
+    "counters": Stubbed("inference.derived.analysis.places.of_variables", _empty),
+    "issuers": Stubbed("inference.derived.analysis.places.kept", _none),
+    "stages": Stubbed("inference.derived.analysis.stages.Stages.passed", _empty),
     # Engines of the prover, and its choices of what to give them.
     "light": Stubbed("prove.light.attempt.Light._by_matching", lambda *_: ("unknown", frozenset())),
     "relevance": Stubbed("prove.light.relevance.Relevance._holds_without", _none),

@@ -6,7 +6,8 @@ Needed by tests/services/specs/commit.accord.
 from collections.abc import Iterable
 
 from accordant.deadline import Deadline, OutOfTime
-from accordant.inference.derived import Kind, Writer, candidates, parts
+from accordant.inference.derived import Writer, candidates, parts
+from accordant.inference.derived.analysis import Kind
 from accordant.inference.language import Lemma
 from accordant.inference.printing import Inexpressible, declarations
 from accordant.model.system import Model

@@ -1,6 +1,7 @@
 """What each outline says of the late calls and outputs in its scope, for the advice in a report."""
 
-from accordant.inference.derived import Flow, Writer, of_late_calls, of_outputs
+from accordant.inference.derived import Writer, of_late_calls, of_outputs
+from accordant.inference.derived.analysis import Flow
 from accordant.inference.derived_seeds import as_lemmas
 from accordant.model.outlines import Outline
 from accordant.model.term import Term

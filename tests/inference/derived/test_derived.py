@@ -6,7 +6,7 @@ import accordant
 import pytest
 from accordant.cache import Cache
 from accordant.deadline import Deadline
-from accordant.inference.derived.flow import Flow
+from accordant.inference.derived.analysis.flow import Flow
 from accordant.inference.derived.preconditions import preconditions
 from accordant.pipeline.proof.lemmas.claims import VerifyOptions
 from accordant.pipeline.proof.lemmas.declarations import keep, remembered, with_those_that_compile

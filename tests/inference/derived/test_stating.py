@@ -2,8 +2,8 @@
 
 import pytest
 from accordant.deadline import Deadline
+from accordant.inference.derived.analysis.flow import Flow
 from accordant.inference.derived.derivation import further
-from accordant.inference.derived.flow import Flow
 from accordant.inference.derived.stating import declarations
 
 from tests.compiling import compile_spec

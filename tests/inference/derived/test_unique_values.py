@@ -3,8 +3,8 @@
 import accordant
 import pytest
 from accordant.deadline import Deadline
+from accordant.inference.derived.analysis.flow import Flow
 from accordant.inference.derived.derivation import further
-from accordant.inference.derived.flow import Flow
 
 from tests.compiling import compile_text
 from tests.inference.derived.specs import GUARD

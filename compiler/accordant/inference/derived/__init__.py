@@ -5,7 +5,7 @@ or a row. The step that makes a holder knows its own guard, and the facts of the
 guard. The new holder keeps those facts that no later step can make false. A sum or product of
 values that are not negative gets a lower bound.
 
-`places.py` finds the values that are handed out once, and the columns to which steps copy them.
+`analysis` finds the values that are handed out once, and the columns to which steps copy them.
 From that graph, `fresh.py` tells where a task's value cannot be yet, `agreement.py` guesses that
 rows with the same value agree, and `consumed.py` that a value which is still in one place has not
 reached the next. `locks.py` guesses that what a task has read under a lock is current. Except for
@@ -16,7 +16,6 @@ them.
 # mypy: implicit-reexport
 
 lazy from accordant.inference.derived import scopes
-lazy from accordant.inference.derived.candidate import Candidate, Kind
 lazy from accordant.inference.derived.carried import parts
 lazy from accordant.inference.derived.derivation import (
     candidates,
@@ -24,10 +23,7 @@ lazy from accordant.inference.derived.derivation import (
     further,
     supporting,
 )
-lazy from accordant.inference.derived.flow import Flow
 lazy from accordant.inference.derived.late_calls import of_late_calls, of_outputs, outlines_of_call
-lazy from accordant.inference.derived.literals import solved
-lazy from accordant.inference.derived.paths import with_singles
 lazy from accordant.inference.derived.stating import (
     Statements,
     Writer,

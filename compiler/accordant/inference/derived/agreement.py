@@ -8,16 +8,19 @@ Needed by tests/inference/derived/outbox.accord.
 from collections.abc import Iterator, Sequence
 from itertools import combinations, permutations
 
-from accordant.inference.derived.candidate import Candidate, Kind, rule
-from accordant.inference.derived.flow import Flow
-from accordant.inference.derived.holders import TaskState
-from accordant.inference.derived.literals import applications, canonical
-from accordant.inference.derived.paths import Path
-from accordant.inference.derived.places import (
+from accordant.inference.derived.analysis import (
+    Candidate,
     Copy,
+    Flow,
+    Kind,
+    Path,
     Place,
     Supply,
+    TaskState,
+    applications,
+    canonical,
     is_constant,
+    rule,
     sources_of,
 )
 from accordant.model.term import (

@@ -9,11 +9,15 @@ Needed by tests/inference/derived/slots_given_back.accord.
 
 from collections.abc import Iterable, Iterator, Sequence
 
-from accordant.inference.derived.candidate import Candidate, Kind, rule
-from accordant.inference.derived.flow import Flow
-from accordant.inference.derived.holders import TaskState
-from accordant.inference.derived.literals import substituted
-from accordant.inference.derived.paths import Path
+from accordant.inference.derived.analysis import (
+    Candidate,
+    Flow,
+    Kind,
+    Path,
+    TaskState,
+    rule,
+    substituted,
+)
 from accordant.model.system import Model, Requested
 from accordant.model.term import (
     BOOL,

@@ -2,14 +2,14 @@
 
 from collections.abc import Iterator, Sequence, Set
 
-from accordant.inference.derived.candidate import rule
-from accordant.inference.derived.clauses import clauses
-from accordant.inference.derived.holders import columns
-from accordant.inference.derived.literals import (
+from accordant.inference.derived.analysis import (
     applications,
     canonical,
+    clauses,
+    columns,
     isolated,
     literals_of,
+    rule,
     simplified,
     solved,
     substituted,

@@ -8,9 +8,7 @@ Needed by tests/inference/derived/task_launched_once.accord.
 
 from collections.abc import Iterator
 
-from accordant.inference.derived.candidate import Candidate, Kind
-from accordant.inference.derived.flow import Flow
-from accordant.inference.derived.places import Place, Supply
+from accordant.inference.derived.analysis import Candidate, Flow, Kind, Place, Supply
 from accordant.inference.language import Links
 from accordant.model.formulas.pending import Pattern, Query
 from accordant.model.term import (

@@ -12,12 +12,10 @@ from accordant.inference.derived import (
     locks,
     other_members,
     pairs,
-    places,
     records,
     scopes,
 )
-from accordant.inference.derived.candidate import Candidate, Kind
-from accordant.inference.derived.flow import Flow
+from accordant.inference.derived.analysis import Candidate, Flow, Kind, places
 from accordant.inference.derived.late_calls import of_late_calls, of_outputs
 from accordant.inference.derived.lemmas import lemmas
 from accordant.inference.derived.preconditions import of_guesses, of_preconditions, preconditions

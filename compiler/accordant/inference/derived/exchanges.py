@@ -10,9 +10,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from itertools import combinations
 from typing import NamedTuple
 
-from accordant.inference.derived.candidate import Candidate, Kind
-from accordant.inference.derived.flow import Flow
-from accordant.inference.derived.paths import Path
+from accordant.inference.derived.analysis import Candidate, Flow, Kind, Path
 from accordant.inference.language import Links
 from accordant.model.formulas.pending import Pattern, Query
 from accordant.model.links import Pending

@@ -6,12 +6,22 @@ Needed by `FRESH` in tests/inference/derived/specs.py.
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
-from accordant.inference.derived.candidate import Candidate, Kind, rule
-from accordant.inference.derived.flow import Flow
-from accordant.inference.derived.holders import Rows, TaskState
-from accordant.inference.derived.literals import applications, substituted
-from accordant.inference.derived.paths import Path
-from accordant.inference.derived.places import Copy, Place, Supply, has_row, row_of
+from accordant.inference.derived.analysis import (
+    Candidate,
+    Copy,
+    Flow,
+    Kind,
+    Path,
+    Place,
+    Rows,
+    Supply,
+    TaskState,
+    applications,
+    has_row,
+    row_of,
+    rule,
+    substituted,
+)
 from accordant.model.term import (
     BOOL,
     FALSE,

@@ -8,21 +8,25 @@ Needed by `LATE_CALL` in tests/inference/derived/specs.py.
 
 from collections.abc import Iterable, Iterator, Sequence
 
-from accordant.inference.derived.candidate import Candidate, Kind
-from accordant.inference.derived.carried import carried
-from accordant.inference.derived.clauses import Clause, clauses
-from accordant.inference.derived.entries import entries_in, packed_set
-from accordant.inference.derived.flow import Flow
-from accordant.inference.derived.holders import TaskState
-from accordant.inference.derived.literals import (
+from accordant.inference.derived.analysis import (
+    Candidate,
+    Clause,
+    Flow,
+    Kind,
+    Path,
+    TaskState,
     applications,
     canonical,
+    clauses,
+    entries_in,
     is_set,
     matched,
+    packed_set,
     simplified,
     substituted,
+    with_singles,
 )
-from accordant.inference.derived.paths import Path, with_singles
+from accordant.inference.derived.carried import carried
 from accordant.model.formulas.forms import transform
 from accordant.model.outlines import Outline
 from accordant.model.system import Model, Property

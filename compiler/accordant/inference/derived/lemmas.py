@@ -5,12 +5,22 @@ Needed by `GUARD` in tests/inference/derived/specs.py.
 
 from collections.abc import Iterable, Iterator, Sequence
 
-from accordant.inference.derived.bounds import Bound, Gaps, closed
-from accordant.inference.derived.candidate import Candidate, Kind, rule
-from accordant.inference.derived.flow import Flow
-from accordant.inference.derived.holders import Holder, TaskState
-from accordant.inference.derived.literals import canonical, is_contradictory, is_instance, rank
-from accordant.inference.derived.transfer import Facts
+from accordant.inference.derived.analysis import (
+    Bound,
+    Candidate,
+    Facts,
+    Flow,
+    Gaps,
+    Holder,
+    Kind,
+    TaskState,
+    canonical,
+    closed,
+    is_contradictory,
+    is_instance,
+    rank,
+    rule,
+)
 from accordant.model.formulas.forms import replace
 from accordant.model.term import (
     FALSE,

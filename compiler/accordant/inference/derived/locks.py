@@ -12,14 +12,24 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import combinations_with_replacement
 from typing import NamedTuple
 
-from accordant.inference.derived.candidate import Candidate, Kind, rule
+from accordant.inference.derived.analysis import (
+    Candidate,
+    Flow,
+    Kind,
+    Point,
+    Shared,
+    applications,
+    columns,
+    continues,
+    is_set,
+    of_fresh,
+    rule,
+    sections,
+    solved,
+    substituted,
+    variable_for,
+)
 from accordant.inference.derived.carried import parts
-from accordant.inference.derived.flow import Flow
-from accordant.inference.derived.holders import columns
-from accordant.inference.derived.literals import applications, is_set, solved, substituted
-from accordant.inference.derived.places import of_fresh
-from accordant.inference.derived.sections import Point, continues, sections, variable_for
-from accordant.inference.derived.shared import Shared
 from accordant.model.formulas.forms import replace
 from accordant.model.term import (
     FALSE,

@@ -10,9 +10,7 @@ from collections.abc import Iterator
 from itertools import islice
 from typing import Final
 
-from accordant.inference.derived.candidate import Candidate, Kind
-from accordant.inference.derived.flow import Flow
-from accordant.inference.derived.literals import canonical
+from accordant.inference.derived.analysis import Candidate, Flow, Kind, canonical
 from accordant.model.formulas.forms import rebuild
 from accordant.model.term import Apply, Element, Equal, Term, children, subterms
 

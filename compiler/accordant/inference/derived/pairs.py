@@ -11,10 +11,17 @@ from collections.abc import Iterator, Sequence
 from itertools import islice, product
 from typing import Final
 
-from accordant.inference.derived.bounds import Bound, Orders
-from accordant.inference.derived.candidate import Candidate, Kind, rule
-from accordant.inference.derived.flow import Flow
-from accordant.inference.derived.places import Supply, has_row, row_of
+from accordant.inference.derived.analysis import (
+    Bound,
+    Candidate,
+    Flow,
+    Kind,
+    Orders,
+    Supply,
+    has_row,
+    row_of,
+    rule,
+)
 from accordant.model.formulas.membership import mentioned
 from accordant.model.term import (
     BOOL,

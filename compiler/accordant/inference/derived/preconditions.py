@@ -8,23 +8,26 @@ Needed by `ANSWER` in tests/inference/derived/specs.py.
 
 from collections.abc import Collection, Iterable, Iterator, Sequence, Set
 
-from accordant.inference.derived.candidate import Candidate, Kind, rule
-from accordant.inference.derived.clauses import clauses
-from accordant.inference.derived.entries import without_values
-from accordant.inference.derived.flow import Flow
-from accordant.inference.derived.literals import (
+from accordant.inference.derived.analysis import (
+    Candidate,
+    Flow,
+    Kind,
+    Path,
     canonical,
     cases,
+    clauses,
     is_contradictory,
     literals_of,
+    rule,
     same_contents,
     simplified,
     solved,
     substituted,
     table_of,
+    threats,
+    with_singles,
+    without_values,
 )
-from accordant.inference.derived.paths import Path, with_singles
-from accordant.inference.derived.stability import threats
 from accordant.model.formulas.forms import lift_conditionals
 from accordant.model.term import (
     INT,

@@ -8,11 +8,18 @@ Needed by tests/inference/derived/kept_record.accord.
 
 from collections.abc import Iterator, Sequence
 
-from accordant.inference.derived.candidate import Candidate, Kind, rule
-from accordant.inference.derived.flow import Flow
-from accordant.inference.derived.holders import Holder, columns
-from accordant.inference.derived.literals import is_bound, is_instance, is_set
-from accordant.inference.derived.paths import Path
+from accordant.inference.derived.analysis import (
+    Candidate,
+    Flow,
+    Holder,
+    Kind,
+    Path,
+    columns,
+    is_bound,
+    is_instance,
+    is_set,
+    rule,
+)
 from accordant.model.layout import (
     Flat,
     Leaf,

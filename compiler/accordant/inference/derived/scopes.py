@@ -8,9 +8,14 @@ Needed by tests/inference/derived/test_scopes.py.
 
 from collections.abc import Iterator
 
-from accordant.inference.derived.candidate import Candidate, Kind, rule
-from accordant.inference.derived.holders import TaskState, columns
-from accordant.inference.derived.literals import substituted
+from accordant.inference.derived.analysis import (
+    Candidate,
+    Kind,
+    TaskState,
+    columns,
+    rule,
+    substituted,
+)
 from accordant.model.system import Model
 from accordant.model.term import FALSE, Apply, Symbol, Term, equal, negation, symbols_of
 

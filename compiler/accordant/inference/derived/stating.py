@@ -10,9 +10,7 @@ from functools import cache
 from itertools import count
 
 from accordant.finite.domains import computed_sorts, guarding
-from accordant.inference.derived.candidate import Candidate
-from accordant.inference.derived.holders import Rows
-from accordant.inference.derived.literals import canonical, substituted
+from accordant.inference.derived.analysis import Candidate, Rows, canonical, substituted
 from accordant.inference.printing import FormulaPrinter, Inexpressible, folded
 from accordant.model.formulas.forms import lift_conditionals, members, quantified, rebuild
 from accordant.model.system import Crashed, Model, Recovered, Started

@@ -7,7 +7,7 @@ arms it again. All are proved before they are used.
 
 from collections.abc import Iterator
 
-from accordant.inference.derived.candidate import rule
+from accordant.inference.derived.analysis import rule
 from accordant.model.liveness.symbols import row_of
 from accordant.model.system import Model, Task, TimerLayout
 from accordant.model.term import Apply, Element, Symbol, Term, equal

@@ -10,7 +10,7 @@ from typing import NamedTuple
 from msgspec import structs
 
 from accordant.finite.domains import collection_sorts
-from accordant.inference.derived import solved
+from accordant.inference.derived.analysis import solved
 from accordant.inference.language import Lemma
 from accordant.model.formulas.forms import Names, instantiate, rebuild, replace
 from accordant.model.formulas.operations import at, is_empty, length

@@ -11,7 +11,8 @@ from itertools import chain, count
 from typing import NamedTuple
 
 from accordant.deadline import Deadline
-from accordant.inference.derived import Kind, candidates
+from accordant.inference.derived import candidates
+from accordant.inference.derived.analysis import Kind
 from accordant.inference.liveness.usual.guesses import Guess, Guesses
 from accordant.inference.liveness.usual.oracle import Core, Failure, Oracle
 from accordant.inference.liveness.usual.queue import Queue

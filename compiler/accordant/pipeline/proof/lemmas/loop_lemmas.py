@@ -7,7 +7,8 @@ from msgspec import structs
 
 from accordant.diagnostics import SpecError
 from accordant.frontend import Compiled
-from accordant.inference.derived import Candidate, Kind, parts, with_singles
+from accordant.inference.derived import parts
+from accordant.inference.derived.analysis import Candidate, Kind, with_singles
 from accordant.lower.protocol import lower
 from accordant.typecheck.protocol import loop_guesses
 from accordant.typecheck.tree import checked

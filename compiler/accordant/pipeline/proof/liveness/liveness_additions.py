@@ -16,15 +16,8 @@ from msgspec.structs import replace
 from accordant.cache import Cache
 from accordant.deadline import Deadline, OutOfTime
 from accordant.diagnostics import SpecError
-from accordant.inference.derived import (
-    Candidate,
-    Kind,
-    Writer,
-    candidates,
-    declarations,
-    scopes,
-    timer_facts,
-)
+from accordant.inference.derived import Writer, candidates, declarations, scopes, timer_facts
+from accordant.inference.derived.analysis import Candidate, Kind
 from accordant.model.added_steps import Addition, Additions
 from accordant.model.liveness.additions import Extended, contradictions, extended
 from accordant.model.liveness_rule import EVENT, reduced, step_name

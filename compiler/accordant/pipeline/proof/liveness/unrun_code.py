@@ -27,7 +27,8 @@ from accordant.modelcheck.exercise import (
 )
 from accordant.modelcheck.sizes import Scope
 from accordant.prove import denials, unreachable
-lazy from accordant.inference.derived import Flow, first_candidates
+lazy from accordant.inference.derived import first_candidates
+lazy from accordant.inference.derived.analysis import Flow
 
 _PROOF_WORK: Final = 5.0
 """The work for proving that the parts which have not run never do."""

@@ -12,15 +12,13 @@ from accordant.deadline import Deadline, OutOfTime, enter_phase
 from accordant.frontend import Compiled, abstracted
 from accordant.inference import lasting_outlines
 from accordant.inference.derived import (
-    Candidate,
-    Flow,
-    Kind,
     Statements,
     first_candidates,
     further,
     outlines_of_call,
     supporting,
 )
+from accordant.inference.derived.analysis import Candidate, Flow, Kind
 from accordant.model.system import Model, Property
 from accordant.model.term import Term
 from accordant.pipeline.proof.lemmas import of_loops, with_those_that_compile

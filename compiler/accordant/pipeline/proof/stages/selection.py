@@ -14,7 +14,7 @@ from msgspec import structs
 from accordant.deadline import Deadline, time_left
 from accordant.diagnostics import Span
 from accordant.frontend import Compiled, abstracted
-from accordant.inference.derived import Kind
+from accordant.inference.derived.analysis import Kind
 from accordant.model.claims import assertions_of, selects_all
 from accordant.model.system import Model, Property
 from accordant.model.term import Term, symbols_of

@@ -4,7 +4,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from enum import Enum, auto
 
-from accordant.inference.derived.literals import canonical
+from accordant.inference.derived.analysis.literals import canonical
 from accordant.model.term import Term, conjunction, forall, free_variables, implication
 
 

@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from functools import cached_property, lru_cache
 
 from accordant.deadline import spend
-from accordant.inference.derived.literals import (
+from accordant.inference.derived.analysis.literals import (
     canonical,
     cases,
     is_contradictory,

@@ -10,18 +10,18 @@ from functools import cached_property
 from itertools import starmap
 from typing import NamedTuple
 
-from accordant.inference.derived.bounds import between
-from accordant.inference.derived.flow import Flow
-from accordant.inference.derived.holders import columns
-from accordant.inference.derived.issuers import Issuer, kept
-from accordant.inference.derived.literals import (
+from accordant.inference.derived.analysis.bounds import between
+from accordant.inference.derived.analysis.flow import Flow
+from accordant.inference.derived.analysis.holders import columns
+from accordant.inference.derived.analysis.issuers import Issuer, kept
+from accordant.inference.derived.analysis.literals import (
     applications,
     canonical,
     is_set,
     solved,
     substituted,
 )
-from accordant.inference.derived.paths import Path, Write
+from accordant.inference.derived.analysis.paths import Path, Write
 from accordant.model.system import Model
 from accordant.model.term import (
     BOOL,

@@ -11,9 +11,9 @@ Needed by tests/inference/derived/counter_per_key.accord.
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
-from accordant.inference.derived.flow import Flow
-from accordant.inference.derived.literals import matched, substituted
-from accordant.inference.derived.paths import Path, Write
+from accordant.inference.derived.analysis.flow import Flow
+from accordant.inference.derived.analysis.literals import matched, substituted
+from accordant.inference.derived.analysis.paths import Path, Write
 from accordant.model.formulas.forms import rebuild
 from accordant.model.term import Apply, Symbol, Term, Var
 

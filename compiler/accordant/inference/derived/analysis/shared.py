@@ -10,9 +10,9 @@ from typing import NamedTuple
 
 from msgspec import structs
 
-from accordant.inference.derived.flow import Flow
-from accordant.inference.derived.literals import canonical, is_set
-from accordant.inference.derived.paths import Path
+from accordant.inference.derived.analysis.flow import Flow
+from accordant.inference.derived.analysis.literals import canonical, is_set
+from accordant.inference.derived.analysis.paths import Path
 from accordant.model.formulas.forms import transform
 from accordant.model.term import (
     BOOL,

@@ -12,10 +12,17 @@ from itertools import combinations, islice, permutations, product
 
 from msgspec import structs
 
-from accordant.inference.derived.afterwards import afterwards
-from accordant.inference.derived.bounds import Bound, Gaps, Orders, closed, offset_of, signs
-from accordant.inference.derived.holders import Holder, Rows, columns
-from accordant.inference.derived.literals import (
+from accordant.inference.derived.analysis.afterwards import afterwards
+from accordant.inference.derived.analysis.bounds import (
+    Bound,
+    Gaps,
+    Orders,
+    closed,
+    offset_of,
+    signs,
+)
+from accordant.inference.derived.analysis.holders import Holder, Rows, columns
+from accordant.inference.derived.analysis.literals import (
     applications,
     canonical,
     is_bound,
@@ -26,8 +33,8 @@ from accordant.inference.derived.literals import (
     substituted,
     table_of,
 )
-from accordant.inference.derived.paths import Path
-from accordant.inference.derived.stability import Move, Stability, threats
+from accordant.inference.derived.analysis.paths import Path
+from accordant.inference.derived.analysis.stability import Move, Stability, threats
 from accordant.model.formulas.forms import rebuild, transform
 from accordant.model.formulas.operations import length, operation
 from accordant.model.sorts import ListSort

@@ -6,8 +6,8 @@ After `replies += peer`, the model has `replies = Node` as a test of the earlier
 
 from collections.abc import Iterable, Iterator
 
-from accordant.inference.derived.literals import applications, simplified
-from accordant.inference.derived.paths import Path
+from accordant.inference.derived.analysis.literals import applications, simplified
+from accordant.inference.derived.analysis.paths import Path
 from accordant.model.formulas.forms import rebuild
 from accordant.model.term import (
     FALSE,

@@ -7,7 +7,7 @@ therefore `literals.solved` cannot replace one by the other.
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 
-from accordant.inference.derived.literals import applications, canonical
+from accordant.inference.derived.analysis.literals import applications, canonical
 from accordant.model.formulas.forms import instantiate, rebuild
 from accordant.model.formulas.operations import contains, empty, entry
 from accordant.model.term import (

@@ -5,8 +5,13 @@ from dataclasses import dataclass, replace
 from functools import cached_property
 from itertools import chain, islice, product
 
-from accordant.inference.derived.literals import applications, canonical, is_set, substituted
-from accordant.inference.derived.paths import Path, with_singles
+from accordant.inference.derived.analysis.literals import (
+    applications,
+    canonical,
+    is_set,
+    substituted,
+)
+from accordant.inference.derived.analysis.paths import Path, with_singles
 from accordant.inference.language import argument_shapes, cases_of
 from accordant.inference.printing import waits_at
 from accordant.model.formulas import forms

@@ -10,10 +10,10 @@ from dataclasses import dataclass
 from itertools import product
 from typing import NamedTuple
 
-from accordant.inference.derived.clauses import clauses
-from accordant.inference.derived.flow import Flow
-from accordant.inference.derived.holders import TaskState, columns
-from accordant.inference.derived.literals import (
+from accordant.inference.derived.analysis.clause_form import clauses
+from accordant.inference.derived.analysis.flow import Flow
+from accordant.inference.derived.analysis.holders import TaskState, columns
+from accordant.inference.derived.analysis.literals import (
     applications,
     canonical,
     is_contradictory,
@@ -24,9 +24,9 @@ from accordant.inference.derived.literals import (
     solved,
     substituted,
 )
-from accordant.inference.derived.paths import Path
-from accordant.inference.derived.shared import Assignment, Shared
-from accordant.inference.derived.stability import Move, threats
+from accordant.inference.derived.analysis.paths import Path
+from accordant.inference.derived.analysis.shared import Assignment, Shared
+from accordant.inference.derived.analysis.stability import Move, threats
 from accordant.model.formulas.forms import transform
 from accordant.model.system import Crashed
 from accordant.model.term import (

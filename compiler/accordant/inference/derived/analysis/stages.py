@@ -8,8 +8,13 @@ Needed by tests/inference/derived/checkout.accord.
 
 from collections.abc import Collection, Iterable, Iterator, Sequence
 
-from accordant.inference.derived.literals import applications, is_bound, simplified, table_of
-from accordant.inference.derived.paths import Path
+from accordant.inference.derived.analysis.literals import (
+    applications,
+    is_bound,
+    simplified,
+    table_of,
+)
+from accordant.inference.derived.analysis.paths import Path
 from accordant.model.system import Model
 from accordant.model.term import (
     FALSE,

@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from accordant.inference.derived.literals import literals_of, substituted
+from accordant.inference.derived.analysis.literals import literals_of, substituted
 from accordant.model.term import (
     FALSE,
     TRUE,

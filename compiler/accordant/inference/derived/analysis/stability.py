@@ -8,11 +8,11 @@ from collections.abc import Callable, Iterator, Sequence
 from enum import Flag, auto
 from functools import lru_cache
 
-from accordant.inference.derived.bounds import Orders, between, closed
-from accordant.inference.derived.holders import Holder
-from accordant.inference.derived.literals import is_set, simplified, substituted
-from accordant.inference.derived.paths import Path, Write
-from accordant.inference.derived.stages import Stages
+from accordant.inference.derived.analysis.bounds import Orders, between, closed
+from accordant.inference.derived.analysis.holders import Holder
+from accordant.inference.derived.analysis.literals import is_set, simplified, substituted
+from accordant.inference.derived.analysis.paths import Path, Write
+from accordant.inference.derived.analysis.stages import Stages
 from accordant.model.system import Crashed
 from accordant.model.term import (
     BOOL,

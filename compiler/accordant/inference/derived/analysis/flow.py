@@ -11,9 +11,9 @@ from functools import reduce
 
 from accordant.cache import Cache, key_of
 from accordant.deadline import Deadline
-from accordant.inference.derived.bounds import Bound, Gaps, Orders, between
-from accordant.inference.derived.holders import Holder, holders_of, tasks_of
-from accordant.inference.derived.literals import (
+from accordant.inference.derived.analysis.bounds import Bound, Gaps, Orders, between
+from accordant.inference.derived.analysis.holders import Holder, holders_of, tasks_of
+from accordant.inference.derived.analysis.literals import (
     applications,
     is_contradictory,
     literals_of,
@@ -22,11 +22,11 @@ from accordant.inference.derived.literals import (
     solved,
     substituted,
 )
-from accordant.inference.derived.literals import cases as cases_of
-from accordant.inference.derived.paths import Path, paths_of
-from accordant.inference.derived.stability import Move, Stability
-from accordant.inference.derived.stages import Stages
-from accordant.inference.derived.transfer import Creation, Facts, Transfer, made
+from accordant.inference.derived.analysis.literals import cases as cases_of
+from accordant.inference.derived.analysis.paths import Path, paths_of
+from accordant.inference.derived.analysis.stability import Move, Stability
+from accordant.inference.derived.analysis.stages import Stages
+from accordant.inference.derived.analysis.transfer import Creation, Facts, Transfer, made
 from accordant.model.clocks import rounded
 from accordant.model.formulas.forms import instantiate, rebuild
 from accordant.model.formulas.operations import contains
