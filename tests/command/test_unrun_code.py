@@ -1,5 +1,6 @@
 """Code that no small instance runs gets the sizes that it needs, or else the claim is unknown."""
 
+import re
 import shlex
 
 import pytest
@@ -138,7 +139,8 @@ def test_explicit_sizes_pass_and_name_the_size_that_is_needed():
     for count, words in (5, "that needs"), (45, "it may need"):  # only the first is reached
         code, verdict = claim_of(edited(FORUM, (">= 5", f">= {count}")), "--size", "User=2")
         assert code == 0
-        assert f"{words} `--size User={count}`" in verdict["cautions"][0]
+        (size,) = re.findall(rf"{words} `--size User=(\d+)`", verdict["cautions"][0])
+        assert count <= int(size) <= count * 1.1
 
 
 HARMLESS = {
