@@ -104,7 +104,6 @@ VALUES = {
     "PART --spec FILE": "mined --spec tests/inference/integers/limiter.accord",
     "raft_election paxos raft --no-cache": "raft_election --no-cache",
     "build paxos --no-cache": "build two_phase_commit --no-cache",
-    "tutorial/textbook_raft --no-cache": "two_phase_commit --no-cache",
     "benchmarks/rounds/billing.accord": "compiler/accordant/library/starters/lock.accord",
     "middle --tlc tla2tools.jar": "small ${TLA2TOOLS:+--tlc $TLA2TOOLS}",
     " --spin": "",  # CI does not install it

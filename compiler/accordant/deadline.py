@@ -49,6 +49,8 @@ _READING: Final = 0.1
 _ROUNDING: Final = 2.0**22
 _OWN: Final = frozenset((*PACKAGES, ""))  # compiled formulas have no name
 _WAITS: Final = frozenset(("select", "wait", "_try_wait", "join", "_wait_for_tstate_lock"))
+_OPEN_FILES: Final = ("accordant.cache.store", "accordant_common.files")
+"""Here an exception could come between `open` and its `with`, and so leave the file open."""
 _UNSAFE: Final = frozenset(("<module>", "__del__", "__exit__"))
 
 
@@ -449,8 +451,10 @@ def _may_interrupt(frame: FrameType) -> bool:
         if isinstance(error, _Expired | _Cancelled | Exhausted | KeyboardInterrupt):
             return False
         error = error.__context__
-    package = frame.f_globals.get("__name__", "").partition(".")[0]
-    if package not in _OWN and frame.f_code.co_name not in _WAITS:
+    module = frame.f_globals.get("__name__", "")
+    if module.partition(".")[0] not in _OWN and frame.f_code.co_name not in _WAITS:
+        return False
+    if module in _OPEN_FILES:
         return False
     work = None
     for caller, _ in walk_stack(frame):

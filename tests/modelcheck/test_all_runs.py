@@ -221,8 +221,9 @@ LEFT_OUT = {
 @pytest.mark.regression
 @pytest.mark.parametrize(("text", "words"), LEFT_OUT.values(), ids=LEFT_OUT)
 def test_the_line_says_what_the_runs_lack(text, words, monkeypatch):
-    (runs, _), _ = enumerated(model_of(text), monkeypatch, largest=1)
-    line = runs_text(deep(DeepBound((), 0, 0, runs=runs.bound)).runs)
+    model = model_of(text)
+    (runs, _), _ = enumerated(model, monkeypatch, largest=1)
+    line = runs_text(deep(model, DeepBound((), 0, 0, runs=runs.bound)).runs)
     assert line.partition("; not tried: ")[2] == words
 
 

@@ -154,7 +154,7 @@ def test_without_a_compiler_walks_remain_and_the_report_says_what_to_do(monkeypa
     assert search.violation("never_negative", LONG) is None
     assert search.violation("closed", LONG) is None  # it has done all that it can
     assert NoveltySearch(lock()[0]).violation("closed", LONG) is not None
-    assert "pip install ziglang" in "".join(deep_lines(deep(search.bound)))
+    assert "pip install ziglang" in "".join(deep_lines(deep(lock()[0], search.bound)))
 
 
 @pytest.mark.ci
