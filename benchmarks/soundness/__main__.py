@@ -35,8 +35,11 @@ LIMITS: Final = ("--jobs=1", "--search=10", "--timeout=900")
 RECHECK: Final = ("--recheck", "--timeout=120")
 """The checker may use up its time on a false proof that it cannot refute."""
 
-WITHOUT_SEARCH: Final = ("options/settings.py", "str, ...]] = ()", 'str, ...]] = ("search",)')
-"""A further edit. The search for a bug would refute many specs before the prover gets to them."""
+WITHOUT_SEARCHES: Final = (
+    ("options/settings.py", "str, ...]] = ()", 'str, ...]] = ("search",)'),
+    ("pipeline/proof/obligations/induction.py", "self._ask_instance(other or self)", "pass"),
+)
+"""Further edits. The search and the small instance would refuse many specs before the prover."""
 
 type Runner = Callable[[list[str], Path], tuple[int, str, str]]
 """Runs `accordant` in a directory, with the cache there; returns exit code, stdout and stderr."""
@@ -82,7 +85,7 @@ def mutants() -> dict[tuple[str, str], Mutant]:
 def edited(mutant: Mutant) -> dict[str, str] | None:
     """Return the new text of each file that a mutant changes; None if an edit does not apply."""
     texts: dict[str, str] = {}
-    for file, old, new in (*mutant.edits, WITHOUT_SEARCH):
+    for file, old, new in (*mutant.edits, *WITHOUT_SEARCHES):
         if file not in texts and (SOURCE / file).exists():
             texts[file] = (SOURCE / file).read_text("utf-8")
         if texts.get(file, "").count(old) != 1:

@@ -3,6 +3,7 @@
 import contextlib
 import os
 import pty
+import shutil
 import signal
 import subprocess
 import sys
@@ -219,7 +220,8 @@ except KeyboardInterrupt:
 @pytest.mark.parametrize("command", ["verify", "simulate"])
 @pytest.mark.parametrize("to_all", [False, True], ids=["to the command", "to all, as ^C"])
 def test_an_interrupt_ends_the_workers_too(proofs: Path, command: str, to_all: bool) -> None:
-    arguments = ["verify", "--no-cache", "--jobs", "2", PAXOS]
+    spec = shutil.copy(PAXOS, ".")  # without its proof file, with which no worker is needed
+    arguments = ["verify", "--no-cache", "--jobs", "2", spec]
     if command == "simulate":
         run_process(proofs, "build", "once.accord")
         arguments = ["simulate", "generated/once.py", "--seeds", "100000", "--jobs", "2"]
